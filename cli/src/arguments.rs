@@ -9,6 +9,8 @@ mod reference;
 use std::ffi::OsString;
 use std::path::Path;
 
+#[cfg(target_os = "linux")]
+use byzantine_host::app::guard::GuardArguments;
 use clap::error::{ContextKind, ContextValue};
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use clap_complete::Shell;
@@ -55,8 +57,6 @@ use crate::commands::verify::VerifyArguments;
 #[cfg(target_os = "linux")]
 use crate::commands::verify_backup::VerifyBackupArguments;
 use crate::commands::void::VoidArguments;
-#[cfg(target_os = "linux")]
-use crate::host::app::guard::GuardArguments;
 
 /// Run, call and inspect HTTP services that tolerate crashed and malicious replicas.
 ///

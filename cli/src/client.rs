@@ -33,19 +33,17 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
+use agreed_time::AgreedTime;
+use byzantine_cli_base::files::spool::{Body, Quota};
+use byzantine_cli_base::output;
+use byzantine_cli_base::output::instant::now_ms;
 use byzantine_proof::{Digest, Origin, Policy};
 use clap::Args;
-use http::{Request, Uri};
-
-use crate::error::CliError;
-use crate::files::spool::{Body, Quota};
-use crate::output;
-use crate::output::instant::now_ms;
-use agreed_time::AgreedTime;
 use comparisons::Comparisons;
 use epochs::KnownEpochs;
 pub(crate) use failure::CallFailure;
 use failure::Failure;
+use http::{Request, Uri};
 use http_client::HttpClient;
 pub(crate) use key::Key;
 #[cfg(target_os = "linux")]
@@ -57,6 +55,8 @@ use refusal::Tally;
 use retry_budget::RetryBudget;
 pub(crate) use signing::SignError;
 use signing::Signer;
+
+use crate::error::CliError;
 
 /// The least time between two rounds.
 const SHORTEST_PAUSE: Duration = Duration::from_millis(200);

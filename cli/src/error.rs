@@ -7,14 +7,13 @@ use std::any::Any;
 use std::io;
 use std::path::PathBuf;
 
+use byzantine_cli_base::files::FileError;
+use byzantine_cli_base::files::spool::SpoolError;
+#[cfg(target_os = "linux")]
+use byzantine_host::app::AppError;
+#[cfg(target_os = "linux")]
+use byzantine_host::project::ProjectError;
 use byzantine_resource::ResourceError;
-
-use crate::files::FileError;
-use crate::files::spool::SpoolError;
-#[cfg(target_os = "linux")]
-use crate::host::app::AppError;
-#[cfg(target_os = "linux")]
-use crate::host::project::ProjectError;
 
 /// An error that can end a command. Its message gives the cause and the next step.
 pub(crate) trait CommandError: std::error::Error + Any + Send + Sync {
@@ -112,12 +111,12 @@ impl<E: CommandError> From<E> for CliError {
 #[cfg(target_os = "linux")]
 impl CommandError for byzantine_migration::MigrationError {}
 #[cfg(target_os = "linux")]
-impl CommandError for byzantine_sidecar::SidecarError {}
+impl CommandError for byzantine_base::error::SidecarError {}
 #[cfg(target_os = "linux")]
-impl CommandError for byzantine_sidecar::backup::BackupError {}
+impl CommandError for byzantine_maintenance::backup::BackupError {}
 #[cfg(target_os = "linux")]
-impl CommandError for byzantine_sidecar::recover::RecoveryError {}
+impl CommandError for byzantine_maintenance::recover::RecoveryError {}
 #[cfg(target_os = "linux")]
-impl CommandError for byzantine_sidecar::storage::keystore::KeystoreError {}
+impl CommandError for byzantine_store::keystore::KeystoreError {}
 #[cfg(target_os = "linux")]
-impl CommandError for byzantine_sidecar::storage::ledger::LedgerError {}
+impl CommandError for byzantine_store::ledger::LedgerError {}

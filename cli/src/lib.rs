@@ -16,17 +16,15 @@ mod arguments;
 mod client;
 mod commands;
 mod error;
-mod files;
-#[cfg(target_os = "linux")]
-mod host;
 mod kubernetes;
 #[cfg(target_os = "linux")]
 mod local;
-mod output;
 mod service;
 mod signals;
 
 use std::process::ExitCode;
+
+use byzantine_cli_base::output;
 
 use crate::arguments::{Arguments, Command};
 #[cfg(target_os = "linux")]
@@ -110,7 +108,7 @@ fn dispatch(command: Command) -> Result<ExitCode, CliError> {
         #[cfg(target_os = "linux")]
         Command::Sidecar(arguments) => block_on(run::sidecar(arguments)),
         #[cfg(target_os = "linux")]
-        Command::Guard(arguments) => Ok(host::app::guard::execute(&arguments)?),
+        Command::Guard(arguments) => Ok(byzantine_host::app::guard::execute(&arguments)?),
         #[cfg(not(target_os = "linux"))]
         _ => Err(CliError::NeedsLinux),
     }

@@ -3,6 +3,8 @@
 use std::io;
 use std::sync::OnceLock;
 
+use byzantine_cli_base::output;
+use byzantine_cli_base::output::hangup::Hangup;
 #[cfg(unix)]
 use tokio::signal::unix::{Signal, SignalKind, signal};
 #[cfg(windows)]
@@ -10,8 +12,6 @@ use tokio::signal::windows::{CtrlBreak, CtrlC, ctrl_break, ctrl_c};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl;
-use crate::output;
-use crate::output::hangup::Hangup;
 
 /// The exit codes that shells report for SIGINT and SIGTERM.
 pub(crate) const INTERRUPTED: i32 = 130;

@@ -15,21 +15,19 @@ mod waiting;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::StatusCode;
-use tokio::sync::watch;
-
-use crate::driver::Snapshot;
-use crate::telemetry::Telemetry;
-
-use server::{Page, Pages, json, page, plain};
-
+use byzantine_base::telemetry::Telemetry;
 pub(crate) use current::ConfiguredAdmin;
 pub(crate) use excerpts::Excerpts;
 pub(crate) use held_data::HeldDataReporter;
+use http::StatusCode;
 pub(crate) use ledger::LedgerReporter;
 pub(crate) use opening::{serve_unready, while_opening};
 pub(crate) use report::Reporter;
+use server::{Page, Pages, json, page, plain};
+use tokio::sync::watch;
 pub(crate) use waiting::WaitingAdmin;
+
+use crate::driver::Snapshot;
 
 /// How long `/wait-for-drain` waits at most.
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);

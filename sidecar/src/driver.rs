@@ -13,7 +13,6 @@ mod departure;
 mod history;
 mod horizon;
 mod inbox;
-mod journal;
 mod lifecycle;
 mod notices;
 mod peer_health;
@@ -27,40 +26,38 @@ mod world;
 
 use std::time::{Duration, Instant};
 
+pub(crate) use adoption::Adoption;
+use approval::Approval;
+pub(crate) use approval::{Proposal, Successor};
+use byzantine_base::error::SidecarError;
+use byzantine_base::telemetry::unix_milliseconds;
 use byzantine_consensus::limits::PIPELINE;
 use byzantine_consensus::{
     Ask, Config, Event, Fallback, Frame, Recipients, Record, Recovered, Replica, Time, UnixMillis,
 };
 use byzantine_evidence::Witness;
+use byzantine_peers::{PeerEvent, is_guest};
 use byzantine_proof::ReplicaId;
-use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
-
-use crate::error::SidecarError;
-use crate::peers::{PeerEvent, is_guest};
-use crate::submission::reads::ReadInput;
-use crate::submission::{NotAccepted, Submission};
-use crate::telemetry::unix_milliseconds;
-use crate::transfer::Delivered;
-use approval::Approval;
+use byzantine_submission::reads::ReadInput;
+use byzantine_submission::{NotAccepted, Submission};
 use clients::refuse;
+use configuration::Backlog;
+pub(crate) use configuration::{ConfigurationParts, Inheritance, Offers};
 use departure::{Departure, Progress};
+pub(crate) use history::CallHistory;
+pub(crate) use inbox::Inbox;
 use inbox::Inputs;
 use lifecycle::{Core, Shutdown, Startup};
 use peer_health::PeerHealth;
 use rejoining::Rejoining;
 use retention::Maintenance;
-use world::DriverIo;
-
-pub(crate) use adoption::Adoption;
-pub(crate) use approval::{Proposal, Successor};
-use configuration::Backlog;
-pub(crate) use configuration::{ConfigurationParts, Inheritance, Offers};
-pub(crate) use history::CallHistory;
-pub(crate) use inbox::Inbox;
-pub use journal::{JournalLog, Opening};
 pub(crate) use retention::{Replays, Retained};
 pub(crate) use status::Snapshot;
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
+use world::DriverIo;
 pub(crate) use world::WorldParts;
+
+use crate::transfer::Delivered;
 
 /// How long a primary that shall stop stays to help the next view begin.
 const HANDOVER_TIMEOUT: Duration = Duration::from_millis(250);

@@ -14,20 +14,18 @@ mod volume;
 
 use std::time::Duration;
 
+use byzantine_base::config::{self, ConfigError};
+use byzantine_base::runtime::backoff::Backoff;
+use byzantine_base::runtime::tasks::jittered;
+use byzantine_base::telemetry::status::{EnrolmentState, EnrolmentStatus};
 use byzantine_config::Config;
 use byzantine_proof::{Enrolment, Membership, ReplicaId};
-use tokio::sync::watch;
-
-use crate::config::{self, ConfigError};
-use crate::runtime::backoff::Backoff;
-use crate::runtime::tasks::jittered;
-use crate::storage::keystore::Keystore;
-use crate::telemetry::status::{EnrolmentState, EnrolmentStatus};
-
+use byzantine_store::keystore::Keystore;
 use exchange::{Answer, Application};
 use obstacle::Obstacle;
 use operator::Operator;
 use token::Token;
+use tokio::sync::watch;
 use volume::Volume;
 
 /// The epoch in which a service begins.

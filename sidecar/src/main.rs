@@ -2,10 +2,12 @@
 
 use std::process::ExitCode;
 
+use byzantine_base::error::SidecarError;
+use byzantine_base::runtime::interposer::Honest;
+use byzantine_base::runtime::interposer::Interposer;
 use byzantine_config::Config;
 use byzantine_sidecar::sidecar::copy;
 use byzantine_sidecar::sidecar::program::{self, Arguments};
-use byzantine_sidecar::{Honest, Interposer, SidecarError};
 use clap::Parser;
 
 /// One replica of a Byzantine service: gateway, agreement, ledger.

@@ -33,59 +33,62 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_base::config::{self, Behavior};
+use byzantine_base::error::SidecarError;
+use byzantine_base::message::rules::{HttpRules, RulesHistory};
+use byzantine_base::runtime::interposer::Interposer;
+use byzantine_base::runtime::listeners::{self, Listeners, bind};
+use byzantine_base::runtime::process;
+use byzantine_base::runtime::worker::Worker;
+use byzantine_base::telemetry::Telemetry;
+use byzantine_base::telemetry::status::{
+    AppVersionStatus, EnrolmentState, EnrolmentStatus, Fingerprint,
+};
 use byzantine_behavior::Feature;
 use byzantine_config::{Config, History};
 use byzantine_consensus::{Approvals, Execution, Sequence};
+use byzantine_executor::determinism::Inputs;
+use byzantine_executor::{
+    self as executor, Custody, Executor, ExecutorParts, Placement, RestartPoints, Tentative,
+    UpstreamPorts,
+};
+use byzantine_gateway::{Front, Gateway, GatewayParts};
 use byzantine_proof::{Chain, Configuration, Digest, Membership, ReplicaId};
+use byzantine_store::app_volume::AppVolume;
+use byzantine_store::behavior_record;
+use byzantine_store::blobs::BlobStore;
+use byzantine_store::conduct::SharedConduct;
+use byzantine_store::configurations::Configurations;
+use byzantine_store::directory;
+use byzantine_store::disk_space::DiskMonitor;
+use byzantine_store::growth::Growth;
+use byzantine_store::inputs_record;
+use byzantine_store::keystore::Keystore;
+use byzantine_store::ledger::Ledger;
+use byzantine_store::quarantine;
+use byzantine_store::reader_record;
+use byzantine_store::replay_settings::ReplaySettings;
+use byzantine_store::restart_record;
+use byzantine_store::scrub;
+use byzantine_store::serving_record::ServingRecord;
+use byzantine_store::snapshots::Snapshots;
+use byzantine_store::version_settings::VersionSettings;
+use byzantine_store::versions::{self, Versions};
+use byzantine_submission::outcalls::OutcallExchange;
+use byzantine_submission::readers::ReaderPort;
+use byzantine_submission::reads::{AppRead, READ_QUEUE};
+use byzantine_submission::restart_points::DuePoint;
+use byzantine_submission::voids::VoidView;
+use byzantine_submission::{AppHealth, ExecutorPort, OutcomeSender};
+use configuration::{ActiveConfiguration, Opened};
+pub use full_disk::run_as_process;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
 use crate::admin::{ConfiguredAdmin, WaitingAdmin, while_opening};
-use crate::config::{self, Behavior};
 use crate::driver::{CallHistory, Inheritance, Offers, Proposal, Snapshot};
 use crate::enrolment::{Credentials, Enroller};
-use crate::error::SidecarError;
-use crate::executor::determinism::Inputs;
-use crate::executor::{
-    self, Custody, Executor, ExecutorParts, Placement, RestartPoints, Tentative, UpstreamPorts,
-};
-use crate::gateway::{Front, Gateway, GatewayParts};
-use crate::message::rules::{HttpRules, RulesHistory};
-use crate::runtime::interposer::Interposer;
-use crate::runtime::listeners::{self, Listeners, bind};
-use crate::runtime::process;
-use crate::runtime::worker::Worker;
-use crate::storage::app_volume::AppVolume;
-use crate::storage::blobs::BlobStore;
-use crate::storage::conduct::SharedConduct;
-use crate::storage::configurations::Configurations;
-use crate::storage::directory;
-use crate::storage::disk_space::DiskMonitor;
-use crate::storage::growth::Growth;
-use crate::storage::inputs_record;
-use crate::storage::keystore::Keystore;
-use crate::storage::ledger::Ledger;
-use crate::storage::quarantine;
-use crate::storage::reader_record;
-use crate::storage::replay_settings::ReplaySettings;
-use crate::storage::restart_record;
-use crate::storage::scrub;
-use crate::storage::serving_record::ServingRecord;
-use crate::storage::snapshots::Snapshots;
-use crate::storage::version_settings::VersionSettings;
-use crate::storage::versions::{self, Versions};
-use crate::submission::outcalls::OutcallExchange;
-use crate::submission::readers::ReaderPort;
-use crate::submission::reads::{AppRead, READ_QUEUE};
-use crate::submission::restart_points::DuePoint;
-use crate::submission::voids::VoidView;
-use crate::submission::{AppHealth, ExecutorPort, OutcomeSender};
-use crate::telemetry::Telemetry;
-use crate::telemetry::status::{AppVersionStatus, EnrolmentState, EnrolmentStatus, Fingerprint};
-use configuration::{ActiveConfiguration, Opened};
-
-pub use full_disk::run_as_process;
 
 /// How long the gateway may take to answer what it has accepted.
 const DRAIN: Duration = Duration::from_secs(10);
@@ -108,14 +111,14 @@ pub async fn serve_until(
         () = &mut stop => return Ok(()),
     }
     let config = inputs_record::apply(config)?;
-    let behavior = Behavior::to_start(&config)?;
+    let behavior = behavior_record::to_start(&config)?;
     let lock = directory::claim(&config.data, behavior)?;
     let ports = UpstreamPorts::open(&config.outbound.upstreams)?;
     // On Kubernetes the app starts as soon as the sidecar lives, member or not.
     let library = behavior.library(config.app.label());
     let inputs = Inputs::open_version(&config.app, library, executor::has_own_keys(&config))?;
     let inputs = inputs.watching_outbound(&config)?;
-    crate::executor::determinism::install_launcher(&config)?;
+    byzantine_executor::determinism::install_launcher(&config)?;
     state_roots::create(&config)?;
     let (credentials, admin) = match &config.enrolment {
         None => (given(&config)?, None),
@@ -281,7 +284,7 @@ impl Foundation {
             tracing::info!("the agreed HTTP settings apply in place of those in the file");
         }
         behavior.check(&config)?;
-        behavior.pin(&config.keys)?;
+        behavior_record::pin(behavior, &config.keys)?;
         inputs_record::pin(&config)?;
         restart_record::pin_default(&config)?;
         let foundation = Self {

@@ -21,29 +21,27 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_consensus::{Certified, Members, Sequence};
 use byzantine_proof::{Membership, ReplicaId};
 use byzantine_recovery::Offers;
-use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
-use tokio::time::MissedTickBehavior;
-
-use crate::runtime::tasks::run_blocking;
-use crate::storage::ledger::{Ledger, LedgerError};
-use crate::storage::snapshots::{Manifest, Snapshots};
+use byzantine_store::ledger::{Ledger, LedgerError};
+use byzantine_store::snapshots::{Manifest, Snapshots};
 use certifying::Poll;
 use claims::Claims;
+pub use directory::DirectoryMessage;
 use directory::{Exchange, Outbox};
 use fetching::Fetching;
 use following::Following;
+pub(crate) use horizon::HorizonCommand;
 use horizon::HorizonMessage;
 use lookahead::Lookahead;
-use old_hashes::HashFetching;
-use point_reports::PointReports;
-
-pub use directory::DirectoryMessage;
-pub(crate) use horizon::HorizonCommand;
 pub(crate) use message::MAX_OFFERS;
 pub use message::Message;
+use old_hashes::HashFetching;
+use point_reports::PointReports;
+use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
+use tokio::time::MissedTickBehavior;
 
 /// Between two checks of what is missing.
 const TICK: Duration = Duration::from_millis(250);

@@ -12,14 +12,14 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use bytes::Bytes;
+use byzantine_base::config::Behavior;
+use byzantine_base::message::request::RequestRules;
+use byzantine_base::message::response::{AppBody, AppResponse, Responder};
 use byzantine_consensus::{
     Answer, Body, Disagreement, Place, PromisedAnswer, Request, Sequence, UnixMillis,
     VerdictWriter as _,
 };
 use byzantine_proof::{Digest, FieldNames, ServiceName};
-use byzantine_sidecar::Behavior;
-use byzantine_sidecar::message::request::RequestRules;
-use byzantine_sidecar::message::response::{AppBody, AppResponse, Responder};
 use http::{HeaderName, HeaderValue, StatusCode};
 
 const MAX_BODY_BYTES: usize = 10_000;
@@ -52,7 +52,7 @@ fn version_1_certifies_what_release_c1146d4_certified() {
 
     let actual = Path::new(env!("CARGO_TARGET_TMPDIR")).join("certified-v1.txt");
     std::fs::write(&actual, &record.0).unwrap();
-    let golden = include_str!("golden/certified-v1.txt");
+    let golden = include_str!("../../crates/base/tests/golden/certified-v1.txt");
     for (ours, released) in record.0.split("\n== ").zip(golden.split("\n== ")) {
         assert!(
             ours == released,

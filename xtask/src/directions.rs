@@ -6,39 +6,49 @@
 use crate::Done;
 use crate::command::{command, output};
 
-/// Each crate of the workspace, and those of the workspace that it links, itself or through others.
+/// Each crate of the workspace, and those that it may link, with all that they may link in turn.
 const MAY_LINK: &str = "
     byzantine-behavior:
-    byzantine-proof: behavior
     byzantine-files:
     byzantine-journal:
-    byzantine-determinism: behavior
-    byzantine-config: behavior proof
-    byzantine-resource: behavior config proof status
     byzantine-status:
     byzantine-version:
-    byzantine-switch: behavior config proof resource status
-    byzantine-consensus: behavior proof
-    byzantine-evidence: behavior consensus proof
-    byzantine-recovery: behavior consensus proof status
-    byzantine-sidecar: behavior config consensus determinism evidence files journal proof recovery status version
-    byzantine-adversary: behavior sidecar config consensus determinism evidence files journal proof recovery status version
-    byzantine-migration: behavior sidecar config consensus determinism evidence files journal proof recovery status version
-    byz: behavior adversary migration resource sidecar config consensus determinism evidence files journal proof recovery status switch version
-    byzantine-harness: behavior adversary sidecar config consensus determinism evidence files journal proof recovery status version
-    byzantine-acceptance: behavior harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
-    byzantine-benchmarks: behavior harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
-    byzantine-demos: behavior harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-proof: behavior
+    byzantine-determinism: behavior
+    byzantine-config: proof
+    byzantine-consensus: proof
+    byzantine-resource: config status
+    byzantine-switch: resource
+    byzantine-evidence: consensus
+    byzantine-recovery: consensus status
+    byzantine-base: config determinism evidence files recovery
+    byzantine-store: base journal
+    byzantine-submission: store
+    byzantine-peers: store
+    byzantine-executor: submission
+    byzantine-gateway: peers submission
+    byzantine-relay: peers
+    byzantine-maintenance: executor
+    byzantine-sidecar: gateway maintenance relay version
+    byzantine-adversary: sidecar
+    byzantine-migration: store
+    byzantine-cli-base: files proof
+    byzantine-host: cli-base executor resource
+    byz: adversary host migration switch
+    byzantine-operator: determinism evidence switch version
     byzantine-chart:
-    byzantine-models: behavior consensus proof recovery status
-    byzantine-test-support: behavior proof
-    byzantine-operator: behavior config consensus determinism evidence resource proof status switch version
-    byzantine-simulator: behavior consensus evidence journal proof recovery status
-    byzantine-e2e: behavior harness adversary sidecar config consensus determinism evidence files journal proof recovery status version
+    byzantine-harness: adversary
+    byzantine-acceptance: harness
+    byzantine-benchmarks: harness
+    byzantine-demos: harness
+    byzantine-e2e: harness
     byzantine-e2e-tool:
-    byzantine-fuzzing: behavior index migration resource sidecar simulator config consensus determinism evidence files journal proof recovery status version
-    bank: behavior proof
-    index: behavior consensus evidence proof
+    byzantine-models: recovery
+    byzantine-simulator: evidence journal recovery
+    byzantine-test-support: proof
+    byzantine-fuzzing: index migration resource sidecar simulator
+    bank: proof
+    index: evidence
     wallet:
     xtask:";
 
@@ -72,10 +82,16 @@ pub(crate) fn check() -> Done {
 fn may_link(member: &str, name: &str) -> bool {
     // A crate that is missing in the table may link none of ours.
     let ours = listed(MAY_LINK, name).is_some();
-    let allowed = listed(MAY_LINK, member).unwrap_or_default();
-    let short = name.trim_start_matches("byzantine-");
     let pure = !listed(IMPURE, member).is_some_and(|banned| banned.contains(&name));
-    pure && (!ours || allowed.contains(&short))
+    pure && (!ours || reaches(member, name))
+}
+
+fn reaches(member: &str, name: &str) -> bool {
+    let allowed = listed(MAY_LINK, member).unwrap_or_default();
+    allowed.iter().any(|&short| {
+        let prefixed = format!("byzantine-{short}");
+        short == name || prefixed == name || reaches(&prefixed, name)
+    })
 }
 
 /// What a table says of a crate.
@@ -119,6 +135,8 @@ mod tests {
         assert!(may_link("byzantine-consensus", "byzantine-proof"));
         assert!(!may_link("byzantine-proof", "byzantine-consensus"));
         assert!(!may_link("byzantine-sidecar", "byzantine-adversary"));
+        assert!(may_link("byzantine-gateway", "byzantine-proof"));
+        assert!(!may_link("byzantine-gateway", "byzantine-executor"));
         assert!(!may_link("one-that-is-new", "byzantine-proof"));
     }
 

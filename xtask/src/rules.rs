@@ -9,8 +9,10 @@ use crate::command::{files, read, unless_any};
 
 const PROTOCOL: &str = "docs/protocol.md";
 const PAGES: &str = "docs/protocol.md docs/internals/app-switch.md";
-const SOURCES: &str = "crates/config/src/*.rs crates/consensus/src/*.rs crates/proof/src/*.rs \
-     crates/recovery/src/*.rs crates/switch/src/*.rs sidecar/src/*.rs";
+const SOURCES: &str = "crates/base/src/*.rs crates/config/src/*.rs crates/consensus/src/*.rs \
+     crates/executor/src/*.rs crates/gateway/src/*.rs crates/maintenance/src/*.rs \
+     crates/peers/src/*.rs crates/proof/src/*.rs crates/recovery/src/*.rs crates/relay/src/*.rs \
+     crates/store/src/*.rs crates/submission/src/*.rs crates/switch/src/*.rs sidecar/src/*.rs";
 
 /// Prints each rule with its functions.
 pub(crate) fn run() -> Done {

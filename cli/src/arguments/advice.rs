@@ -5,11 +5,11 @@
 
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files::paths::DEFAULT_PARENT;
+use byzantine_cli_base::output::printable;
 use clap::error::{ContextKind, ErrorKind};
 use clap::{ArgMatches, Command};
 
-use crate::files::paths::DEFAULT_PARENT;
-use crate::output::printable;
 use crate::service::data::{self, ServiceRecord};
 use crate::service::target::data_words;
 

@@ -7,12 +7,12 @@
 
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::output::instant::now_ms;
 use byzantine_proof::{Cosignature, Policy, SignedNote};
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 
 use super::{Client, Gateway};
-use crate::output::instant::now_ms;
 
 const CHECKPOINT_PAGE: &str = "/.well-known/byzantine/checkpoint";
 

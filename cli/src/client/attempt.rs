@@ -4,6 +4,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_cli_base::files::spool::{self, Body, MEMORY_BYTES, Spool, SpoolError};
+use byzantine_cli_base::output::instant::max_age;
 use byzantine_proof::{
     Client as Sender, Conditions, Digest, Headers, IdempotencyKey, LeafKind, OwnRequest,
     PROOF_HEADER, Pending, Policy, READ_PROOF_HEADER, ReceivedResponse, VerifyError, encode_header,
@@ -19,8 +21,6 @@ use super::traffic::Traffic;
 use super::{Certified, Client, Failure, Gateway, Hashed, Key, Proven};
 use crate::client::http_client::{Download, TransferError, document, header};
 use crate::client::request::borrowed;
-use crate::files::spool::{self, Body, MEMORY_BYTES, Spool, SpoolError};
-use crate::output::instant::max_age;
 
 /// How much of a body is read before its proof: enough for a gateway's own error.
 const READ_AHEAD_BYTES: usize = 64 << 10;

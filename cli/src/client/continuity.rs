@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use byzantine_cli_base::output;
 use byzantine_proof::{
     Checkpoint, Digest, Origin, SeenCheckpoint, SignedNote, Verified, VerifyError,
 };
 
 use super::failure::after_restore;
 use super::{Client, Failure, Gateway};
-use crate::output;
 
 /// Milliseconds between attempts while the only gateway does not know the larger tree. Its address
 /// may be a load balancer, which can lead to a correct replica that is slightly behind.

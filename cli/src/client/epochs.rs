@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
+use byzantine_cli_base::{files, output};
 use byzantine_proof::{EpochError, Epochs, MAX_RECONFIGURATION_BYTES, Origin, Policy};
 use http::Uri;
 
@@ -13,7 +14,6 @@ use super::error::ClientError;
 use crate::client::http_client::{HttpClient, with_target};
 use crate::client::input;
 use crate::error::CliError;
-use crate::{files, output};
 
 /// The next step after `E_RECOVERED`.
 pub(crate) const ACCEPT_RECOVERY: &str = "ask the operator, not a gateway, for the digest of the \
@@ -155,7 +155,9 @@ fn load(epochs: &mut Epochs, path: &Path) -> Result<(), CliError> {
     if !path.exists() {
         return Ok(());
     }
-    let loaded = epochs.load(&crate::files::pasted::text(&files::read(path)?));
+    let loaded = epochs.load(&byzantine_cli_base::files::pasted::text(&files::read(
+        path,
+    )?));
     Ok(loaded.map_err(|source| ClientError::Epochs {
         path: path.to_owned(),
         source,

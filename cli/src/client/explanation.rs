@@ -2,11 +2,10 @@
 
 use std::fmt::Write as _;
 
+use byzantine_cli_base::output::instant::rfc3339;
 use byzantine_proof::{Freshness, Policy, ReplicaId, VerifyError};
-use serde_json::{Value, json};
-
-use crate::output::instant::rfc3339;
 pub(crate) use facts::Facts;
+use serde_json::{Value, json};
 
 mod facts;
 mod legacy;

@@ -4,12 +4,12 @@ use std::fmt::{self, Display};
 use std::path::Path;
 use std::time::Duration;
 
+use byzantine_cli_base::files::spool::SpoolError;
 use byzantine_proof::{Origin, VerifyError};
 use http::{StatusCode, Uri};
 
 use super::refusal::Refusal;
 use crate::client::http_client::TransferError;
-use crate::files::spool::SpoolError;
 
 /// Why one attempt at one gateway failed.
 #[derive(Default)]

@@ -5,6 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use connector::Connector;
+pub(crate) use connector::Tunnels;
 use http::{Request, Response, Uri};
 use http_body_util::{BodyExt as _, Either, Full, Limited};
 use hyper::body::Incoming;
@@ -13,18 +15,16 @@ use hyper_rustls::{
 };
 use hyper_util::client::legacy::Client;
 use hyper_util::rt::{TokioExecutor, TokioIo};
+pub(crate) use proxy_variables::note as proxy_note;
 use rustls::client::WantsClientCert;
 use rustls::{ClientConfig, ConfigBuilder, RootCertStore};
 use serde::de::DeserializeOwned;
 use tower::Service as _;
+use transfer::Upload;
+pub(crate) use transfer::{Download, TransferError};
 
 use super::error::ClientError;
 use crate::error::CliError;
-use connector::Connector;
-pub(crate) use connector::Tunnels;
-pub(crate) use proxy_variables::note as proxy_note;
-use transfer::Upload;
-pub(crate) use transfer::{Download, TransferError};
 
 mod connector;
 mod early_response;
@@ -241,7 +241,7 @@ pub(crate) fn header<'a>(response: &'a Response<Bytes>, name: &str) -> Option<&'
 /// The JSON document of a response. Its texts become one line each, so that none can pass for a
 /// line of ours.
 pub(crate) fn document<T: DeserializeOwned>(response: &Response<Bytes>) -> Option<T> {
-    crate::output::foreign::document(response.body()).ok()
+    byzantine_cli_base::output::foreign::document(response.body()).ok()
 }
 
 /// Reads the URL of a gateway.

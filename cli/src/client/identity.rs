@@ -2,14 +2,14 @@
 
 use std::path::Path;
 
+use byzantine_cli_base::files;
+use byzantine_cli_base::files::pasted;
 use byzantine_proof::SecretKey;
 use rustls::pki_types::PrivatePkcs8KeyDer;
 use rustls::pki_types::pem::PemObject as _;
 
 use super::error::ClientError;
 use crate::error::CliError;
-use crate::files;
-use crate::files::pasted;
 
 /// What precedes the seed: a sequence of 46 bytes, version 0, the algorithm Ed25519, and the heads
 /// of two octet strings.

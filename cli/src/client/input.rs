@@ -4,12 +4,12 @@ use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::Path;
 
+use byzantine_cli_base::files::spool::{Body, MEMORY_BYTES, Quota, Spool, SpoolError};
+use byzantine_cli_base::files::{self, FileError, read_error};
 use byzantine_proof::Policy;
 
 use super::error::ClientError;
 use crate::error::CliError;
-use crate::files::spool::{Body, MEMORY_BYTES, Quota, Spool, SpoolError};
-use crate::files::{self, FileError, read_error};
 
 /// Opens a body of at most `limit` bytes in a file, or on standard input for `-`.
 pub(crate) fn open_body(path: &Path, limit: u64) -> Result<Body, CliError> {

@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, Once, PoisonError};
 use std::time::{Duration, SystemTime};
 
+use byzantine_cli_base::output;
 use byzantine_proof::{Checkpoint, Origin, SignedNote};
 
 use super::error::ClientError;
 use crate::error::CliError;
-use crate::output;
 
 /// More than a note with sixteen signatures.
 const MAX_NOTE_BYTES: u64 = 16 * 1024;

@@ -3,9 +3,8 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use byzantine_cli_base::output;
 use tokio::time::Instant;
-
-use crate::output;
 
 /// How many bytes restart the time limit. Single bytes do not, or a peer could trickle for ever.
 pub(crate) const STEP_BYTES: u64 = 256 << 10;

@@ -1,5 +1,6 @@
 //! The two kinds of verified response: one from the log, and an unordered read.
 
+use byzantine_cli_base::files::spool::Body;
 use byzantine_proof::{
     Field, PROOF_HEADER, READ_HEADER, READ_PROOF_HEADER, ResponseLeaf, Verified, VerifiedRead,
 };
@@ -7,7 +8,6 @@ use http::{HeaderValue, Method, Request};
 
 use super::{Client, Key};
 use crate::client::explanation::Facts;
-use crate::files::spool::Body;
 
 /// Everything that was verified but the body.
 pub(crate) enum Proven {

@@ -1,5 +1,6 @@
 //! Signs requests with the key of `--identity`.
 
+use byzantine_cli_base::files::spool::{Body, SpoolError};
 use byzantine_proof::{
     ClientSignatureError, FieldNames, OrderedRequest, Origin, PublicKey, SecretKey, forwarded,
 };
@@ -7,7 +8,6 @@ use http::{HeaderName, HeaderValue, Request};
 
 use super::{Client, Key};
 use crate::client::request::borrowed;
-use crate::files::spool::{Body, SpoolError};
 
 /// A client's key, and the service that it signs for.
 pub(super) struct Signer {

@@ -8,16 +8,16 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use byzantine_cli_base::output::{self, OutputFormat, counted};
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Chain, Digest};
 use clap::Args;
+use replica::Audited;
 use serde_json::json;
 
 use crate::error::{CliError, CommandError};
-use crate::output::{self, OutputFormat, counted};
 use crate::service::data::{self, ServiceRecord};
 use crate::service::membership;
-use replica::Audited;
 
 /// Sequences compared at a time.
 const STRIDE: usize = 1024;

@@ -7,8 +7,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
+use byzantine_cli_base::output;
 use clap::Args;
 use serde_json::{Value, json};
+use source::Source;
 
 use crate::commands::snapshot;
 use crate::error::CliError;
@@ -22,10 +24,8 @@ use crate::kubernetes::volumes::catalog::{
 use crate::kubernetes::volumes::copy_pods::{CopyPods, Stream};
 use crate::kubernetes::volumes::objects::{BACKUP_MARK, activity, portable, secret_owner};
 use crate::kubernetes::volumes::secrets;
-use crate::output;
 use crate::service::target::Replicas;
 use crate::signals::Interruptions;
-use source::Source;
 
 /// The text before the time that a backup appends to the annotation of a service that is already
 /// stopped.
@@ -52,7 +52,7 @@ pub(crate) struct BackupArguments {
     #[arg(value_parser = resource_name)]
     name: String,
     /// The directory to create
-    #[arg(value_parser = crate::files::named_path())]
+    #[arg(value_parser = byzantine_cli_base::files::named_path())]
     directory: PathBuf,
     #[command(flatten)]
     kubectl: Kubectl,

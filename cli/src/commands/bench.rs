@@ -12,22 +12,22 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use bare::BareApp;
+use byzantine_cli_base::output::{self, OutputFormat};
+use byzantine_host::app::interruption::interruptible;
 use clap::Args;
 use http::HeaderMap;
-use serde_json::json;
-
-use crate::client::request::parse_headers;
-use crate::error::CliError;
-use crate::host::app::interruption::interruptible;
-use crate::local::exchange::Exchange;
-use crate::output::{self, OutputFormat};
-use crate::service::data::{self, ServiceRecord};
-use bare::BareApp;
 use load::{Target, Throughput};
 use machine::Machine;
 use sample::Sample;
+use serde_json::json;
 use stages::{Breakdown, Totals};
 use statuses::Statuses;
+
+use crate::client::request::parse_headers;
+use crate::error::CliError;
+use crate::local::exchange::Exchange;
+use crate::service::data::{self, ServiceRecord};
 
 const NO_STAGES: &str = "No times by stage: the first replica did not order these requests, \
                          restarted, or runs an older release.";

@@ -3,9 +3,13 @@
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::files::spool::{Body, MEMORY_BYTES};
+use byzantine_cli_base::output;
 use byzantine_proof::{ClientSignatureError, IdempotencyKey, Policy};
 use clap::Args;
+use curl::CurlOptions;
 use http::{HeaderMap, HeaderValue, Method, Request, Uri, header};
+use report::ReportOptions;
 
 use crate::client::error::ClientError;
 use crate::client::explanation;
@@ -13,14 +17,11 @@ use crate::client::http_client::{is_readable, parse_url, proxy_note};
 use crate::client::request::{RequestOptions, body};
 use crate::client::{CallFailure, Client, ClientOptions, Key, SignError};
 use crate::error::CliError;
-use crate::files::spool::{Body, MEMORY_BYTES};
 use crate::kubernetes::cluster::{self, Cluster};
 use crate::kubernetes::error::ClusterError;
 use crate::kubernetes::kubectl::{self, Kubectl, is_service_name};
 use crate::service::local_policy;
-use crate::{output, signals};
-use curl::CurlOptions;
-use report::ReportOptions;
+use crate::signals;
 
 mod curl;
 mod report;

@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use byzantine_cli_base::files;
+use byzantine_cli_base::output::{self, OutputFormat, counted};
 use byzantine_resource::{ByzantineService, Finding, Report, Severity};
 use clap::Args;
 use serde_json::{Value, json};
 
 use crate::error::CliError;
-use crate::files;
-use crate::output::{self, OutputFormat, counted};
 
 const DETAILS: &str = "\
 Each ByzantineService in a file is checked against the rules of `byz run -f`, the API server and the

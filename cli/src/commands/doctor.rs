@@ -19,20 +19,17 @@ mod warning;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use byzantine_sidecar::config::MAX_BODY_LIMIT;
+use byzantine_base::config::MAX_BODY_LIMIT;
+use byzantine_cli_base::files::named_path;
+use byzantine_cli_base::output::{self, OutputFormat};
+use byzantine_host::app::interruption::interruptible;
+use byzantine_host::app::opt_outs::OptOuts;
+use byzantine_host::app::options::{ConnectionsOption, DeterminismOption, StateOption};
+use byzantine_host::app::outbound::OutboundOptions;
+use byzantine_host::app::read_paths::ReadPathOptions;
+use byzantine_host::project::{Base, ProjectArguments, ProjectCopy};
+use byzantine_host::scratch::Scratch;
 use clap::Args;
-
-use crate::error::CliError;
-use crate::files::named_path;
-use crate::host::app::interruption::interruptible;
-use crate::host::app::opt_outs::OptOuts;
-use crate::host::app::options::{ConnectionsOption, DeterminismOption, StateOption};
-use crate::host::app::outbound::OutboundOptions;
-use crate::host::app::read_paths::ReadPathOptions;
-use crate::host::project::{Base, ProjectArguments, ProjectCopy};
-use crate::host::scratch::Scratch;
-use crate::local::timing::TimingOption;
-use crate::output::{self, OutputFormat};
 use given_manifest::GivenManifest;
 use report::Report;
 use report::recommendation::Recommendation;
@@ -42,6 +39,9 @@ use run::recorder::Recorder;
 use run::recording::Recording;
 use run::settings::Settings;
 use steps::Observations;
+
+use crate::error::CliError;
+use crate::local::timing::TimingOption;
 
 /// Arguments of `byz doctor`.
 #[derive(Debug, Args)]

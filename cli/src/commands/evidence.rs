@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use byzantine_cli_base::files;
+use byzantine_cli_base::output::{self, OutputFormat};
 use byzantine_evidence::{Evidence, MAX_EVIDENCE_BYTES, Trust, Verdict, VerifyError};
 use clap::Args;
 use serde_json::json;
 
 use crate::client::error::ClientError;
 use crate::error::CliError;
-use crate::files;
-use crate::output::{self, OutputFormat};
 use crate::service::membership;
 
 /// Arguments of `byz evidence`.
@@ -45,8 +45,9 @@ pub(crate) struct EvidenceArguments {
 pub(crate) fn execute(arguments: &EvidenceArguments) -> Result<ExitCode, CliError> {
     let (path, format) = (&arguments.file, arguments.output);
     let bytes = files::read_start(path, MAX_EVIDENCE_BYTES as u64 + 1)?;
-    let restored =
-        |error| Evidence::parse(crate::files::pasted::text(&bytes).as_bytes()).or(Err(error));
+    let restored = |error| {
+        Evidence::parse(byzantine_cli_base::files::pasted::text(&bytes).as_bytes()).or(Err(error))
+    };
     let evidence =
         Evidence::parse(&bytes)
             .or_else(restored)
@@ -57,7 +58,7 @@ pub(crate) fn execute(arguments: &EvidenceArguments) -> Result<ExitCode, CliErro
             })?;
     let mut trust = Trust::new(membership::read_copy(&arguments.membership)?);
     if let Some(path) = arguments.epochs.clone() {
-        let file = crate::files::pasted::text(&files::read(&path)?);
+        let file = byzantine_cli_base::files::pasted::text(&files::read(&path)?);
         let followed = trust.follow_accepting(&file, &arguments.accept_recovery);
         followed.map_err(|source| ClientError::Epochs { path, source })?;
     }

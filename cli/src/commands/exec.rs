@@ -4,6 +4,7 @@ use std::io::{self, IsTerminal as _, Read as _, Write as _};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use byzantine_cli_base::output;
 use byzantine_config::{Command, CommandError, CommandResult, Operation};
 use byzantine_switch::{Attempt, Stage};
 use clap::Args;
@@ -14,7 +15,6 @@ use crate::kubernetes::kubectl::{Kubectl, failure};
 use crate::kubernetes::operation as cluster;
 #[cfg(target_os = "linux")]
 use crate::local::operation::{Desk, Request};
-use crate::output;
 use crate::service::target::{Replicas, WholeService};
 
 /// How long standard input may stay open before that is mentioned.

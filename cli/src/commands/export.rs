@@ -9,22 +9,22 @@ mod sources;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use byzantine_sidecar::backup::export::Request;
-use byzantine_sidecar::storage::directory_snapshots::{Content, Listing};
+use agreement::Agreement;
+use byzantine_cli_base::output::{self, OutputFormat};
+use byzantine_maintenance::backup::export::Request;
+use byzantine_store::directory_snapshots::{Content, Listing};
 use clap::Args;
+use destination::Destination;
+use report::{Progress, Report};
+use sources::Sources;
 
 use crate::client::input;
 use crate::commands::snapshot;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{Kubectl, failure};
-use crate::output::{self, OutputFormat};
 use crate::service::projects;
 use crate::service::target::{Replicas, ServiceArguments};
 use crate::signals::Interruptions;
-use agreement::Agreement;
-use destination::Destination;
-use report::{Progress, Report};
-use sources::Sources;
 
 /// Arguments of `byz export`.
 #[derive(Debug, Args)]
@@ -47,7 +47,7 @@ Examples:
 #[command(mut_args(|it| Kubectl::needing_name(it, ["data", "config", "backup"])))]
 pub(crate) struct ExportArguments {
     /// The directory to write, which must be new or empty
-    #[arg(value_name = "DIR", value_parser = crate::files::named_path())]
+    #[arg(value_name = "DIR", value_parser = byzantine_cli_base::files::named_path())]
     directory: PathBuf,
     #[command(flatten)]
     service: ServiceArguments,
@@ -58,7 +58,7 @@ pub(crate) struct ExportArguments {
     #[arg(long, value_name = "DURATION", default_value = "5m")]
     timeout: humantime::Duration,
     /// Export from this file of `byz online-backup`
-    #[arg(long, value_name = "FILE", value_parser = crate::files::named_path())]
+    #[arg(long, value_name = "FILE", value_parser = byzantine_cli_base::files::named_path())]
     #[arg(requires = "identity", conflicts_with_all = ["name", "data", "config"])]
     backup: Option<PathBuf>,
     /// The file of age-keygen that decrypts the backup, or - for standard input

@@ -6,12 +6,12 @@ mod replica;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use byzantine_cli_base::output::{self, OutputFormat};
 use clap::Args;
 use serde_json::json;
 
 use crate::client::identity;
 use crate::error::CliError;
-use crate::output::{self, OutputFormat};
 
 /// Arguments of `byz keygen`.
 #[derive(Debug, Args)]
@@ -29,16 +29,16 @@ Examples:
 pub(crate) struct KeygenArguments {
     /// The directory for the keys; created if missing
     #[arg(required_unless_present_any = ["client", "relay"])]
-    #[arg(value_parser = crate::files::named_path())]
+    #[arg(value_parser = byzantine_cli_base::files::named_path())]
     directory: Option<PathBuf>,
     /// Instead, write a client's signing key to this file, for --identity, and print its public key
     #[arg(long, value_name = "FILE", conflicts_with_all = ["directory", "next"])]
-    #[arg(value_parser = crate::files::named_path())]
+    #[arg(value_parser = byzantine_cli_base::files::named_path())]
     client: Option<PathBuf>,
     /// Instead, write the key of `byz relay` to this file, and print its public key, for
     /// spec.outbound.relay.publicKey
     #[arg(long, value_name = "FILE", conflicts_with_all = ["directory", "next", "client"])]
-    #[arg(value_parser = crate::files::named_path())]
+    #[arg(value_parser = byzantine_cli_base::files::named_path())]
     #[allow(clippy::doc_markdown, reason = "this is a help text")]
     relay: Option<PathBuf>,
     /// Generate the keys that replace those in the directory once a reconfiguration lists them;

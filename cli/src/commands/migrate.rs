@@ -4,13 +4,13 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
+use byzantine_cli_base::output;
 use byzantine_migration::{KEPT, ReplicaPaths, Settings, Volume, VolumeState, migrate_volume};
 use byzantine_proof::FieldNames;
 use clap::Args;
 
 use crate::error::CliError;
 use crate::local::legacy::{migrate_if_old, summary};
-use crate::output;
 use crate::service::data;
 
 /// The exit code of a volume that waits for more offers.

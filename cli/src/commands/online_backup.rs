@@ -7,17 +7,17 @@ use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use byzantine_cli_base::files::write_error;
+use byzantine_cli_base::output::{self, OutputFormat};
 use clap::Args;
+use destination::Destination;
+use replicas::ReplicaArguments;
 use serde_json::json;
 
 use crate::error::{CliError, CommandError};
-use crate::files::write_error;
 use crate::kubernetes::kubectl::Kubectl;
-use crate::output::{self, OutputFormat};
 use crate::service::backup_socket::Failure;
 use crate::signals::Interruptions;
-use destination::Destination;
-use replicas::ReplicaArguments;
 
 /// Arguments of `byz online-backup`.
 #[derive(Debug, Args)]
@@ -36,7 +36,7 @@ Examples:
 #[command(mut_args(|it| Kubectl::needing_name(it, ["data", "config"])))]
 pub(crate) struct OnlineBackupArguments {
     /// The file to create, or an existing directory in which to create NAME-TIME-ID.age
-    #[arg(value_name = "PATH", value_parser = crate::files::named_path())]
+    #[arg(value_name = "PATH", value_parser = byzantine_cli_base::files::named_path())]
     path: PathBuf,
     #[command(flatten)]
     replicas: ReplicaArguments,
@@ -122,7 +122,7 @@ fn recipients(values: &[String]) -> Result<Vec<String>, CliError> {
 /// The message does not repeat the text, which may be a secret key.
 fn check(recipient: &str) -> Result<(), CliError> {
     #[cfg(target_os = "linux")]
-    let is_valid = (recipient.parse::<byzantine_sidecar::backup::Recipient>()).is_ok();
+    let is_valid = (recipient.parse::<byzantine_maintenance::backup::Recipient>()).is_ok();
     // Recipients of other types are longer.
     #[cfg(not(target_os = "linux"))]
     let is_valid = recipient.starts_with("age1") && recipient.len() == 62;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use byzantine_cli_base::output;
 use byzantine_proof::{Epochs, Policy};
 use clap::Args;
 use http::Uri;
@@ -18,7 +19,7 @@ use crate::kubernetes::cluster;
 use crate::kubernetes::error::ClusterError;
 use crate::kubernetes::kubectl::{Kubectl, is_service_name};
 use crate::service::data;
-use crate::{output, signals};
+use crate::signals;
 
 mod recorded;
 mod recovery;

@@ -9,27 +9,27 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_cli_base::files::spool::Quota;
+use byzantine_cli_base::output;
 use clap::Args;
+use connection::{Connection, Interim, needs_interim};
 use futures_util::future::OptionFuture;
 use http::Uri;
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
+use relay::Relay;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::task::JoinSet;
 
 use crate::client::http_client::{is_readable, parse_gateway};
 use crate::client::{Client, ClientOptions};
 use crate::error::CliError;
-use crate::files::spool::Quota;
 use crate::kubernetes::cluster::{self, Cluster};
 use crate::kubernetes::kubectl::{Kubectl, is_service_name};
-use crate::output;
 use crate::service::data::{self, ServiceRecord};
 use crate::service::local_policy;
-use connection::{Connection, Interim, needs_interim};
-use relay::Relay;
 
 mod admission;
 mod capacity;

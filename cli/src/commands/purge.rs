@@ -5,15 +5,15 @@ mod plan;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::files::paths::{ReplicaDirectory, is_purged};
+use byzantine_cli_base::output::{self, prompt};
 use byzantine_status::Status;
 use byzantine_switch::{Attempt, Stage};
 use clap::Args;
 
 use crate::error::CliError;
-use crate::files::paths::{ReplicaDirectory, is_purged};
 use crate::kubernetes::kubectl::{Kubectl, failure};
 use crate::kubernetes::operation as cluster;
-use crate::output::{self, prompt};
 use crate::service::error::ServiceError;
 use crate::service::target::{Replicas, WholeService};
 

@@ -7,16 +7,16 @@ mod target;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use byzantine_cli_base::output::prompt;
+use byzantine_cli_base::{files, output};
 use byzantine_proof::{Configuration, ProofError};
+use change::ChangeArguments;
 use clap::{Args, Subcommand};
+use target::Target;
 
 use crate::error::{CliError, CommandError};
 use crate::local::reconfiguration::{describe, fetch_configuration, refusal};
-use crate::output::prompt;
 use crate::service::target::TargetArguments;
-use crate::{files, output};
-use change::ChangeArguments;
-use target::Target;
 
 /// Arguments of `byz reconfigure`.
 #[derive(Debug, Args)]

@@ -17,17 +17,17 @@ use std::fmt::Display;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use byzantine_cli_base::output;
 use clap::{ArgGroup, Args};
+use consent::Consent;
+use from_files::FromFilesArguments;
+use kubernetes::{Task, recover_from_survivors};
 
 use crate::client::epochs::acceptance;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::Kubectl;
 use crate::kubernetes::kubectl::resource::resource_name_or;
-use crate::output;
 use crate::service::target::pod_words;
-use consent::Consent;
-use from_files::FromFilesArguments;
-use kubernetes::{Task, recover_from_survivors};
 
 /// Arguments of `byz recover`.
 #[derive(Debug, Args)]
@@ -104,7 +104,7 @@ pub(crate) struct RecoverArguments {
 struct BackupArguments {
     /// Create the service or the data directory from this file of `byz online-backup`
     #[arg(long, value_name = "FILE", requires_all = ["place", "identity", "policy"])]
-    #[arg(value_parser = crate::files::named_path())]
+    #[arg(value_parser = byzantine_cli_base::files::named_path())]
     backup: Option<PathBuf>,
     /// The file of age-keygen that decrypts the backup
     #[arg(long, value_name = "FILE", requires = "backup")]

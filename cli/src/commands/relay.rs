@@ -11,24 +11,24 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
 
+use byzantine_cli_base::files::named_path;
+use byzantine_cli_base::output::instant::{now_ms, rfc3339};
+use byzantine_cli_base::output::{self, foreign};
 use byzantine_proof::{Membership, SecretKey};
+use byzantine_relay::{self as relay, OutcallFailure, OutcallRequest, OutcallResponse};
 use byzantine_resource::Outbound;
-use byzantine_sidecar::relay::{self, OutcallFailure, OutcallRequest, OutcallResponse};
 use clap::Args;
+use members::{Members, TrustedFiles};
 use rustls::RootCertStore;
 use tokio::net::TcpListener;
+use upstreams::Upstreams;
 
 use crate::client::error::ClientError;
 use crate::client::http_client::{HttpClient, parse_gateway};
 use crate::client::identity;
 use crate::error::CliError;
-use crate::files::named_path;
 use crate::local::manifest;
-use crate::output::instant::{now_ms, rfc3339};
-use crate::output::{self, foreign};
 use crate::signals::StopRequests;
-use members::{Members, TrustedFiles};
-use upstreams::Upstreams;
 
 /// Arguments of `byz relay`.
 #[derive(Debug, Args)]

@@ -7,7 +7,10 @@ mod request;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::output;
+use byzantine_cli_base::output::prompt;
 use clap::Args;
+use request::{Replica, Request};
 use serde_json::Value;
 
 use crate::error::CliError;
@@ -15,9 +18,7 @@ use crate::kubernetes::kubectl::resource::{resource_name, stale_for};
 use crate::kubernetes::kubectl::{
     Kubectl, REQUEST_TIMEOUT, RESOURCE, failure, has_condition, items, name_of,
 };
-use crate::output::prompt;
-use crate::{output, signals};
-use request::{Replica, Request};
+use crate::signals;
 
 const POLL: Duration = Duration::from_secs(1);
 

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use byzantine_cli_base::output;
 use clap::Args;
 use serde_json::Value;
 
@@ -13,7 +14,6 @@ use crate::kubernetes::volumes::catalog::{Catalog, Folder, RESOURCE_FILE};
 use crate::kubernetes::volumes::leftovers::check_empty;
 use crate::kubernetes::volumes::original::Original;
 use crate::kubernetes::volumes::restore::{Restore, relocated};
-use crate::output;
 use crate::signals::Interruptions;
 
 /// Arguments of `byz restore`.
@@ -28,7 +28,7 @@ Example:
   byz restore wallet-backup -n bank --accept-rollback")]
 pub(crate) struct RestoreArguments {
     /// The directory that `byz backup` created
-    #[arg(value_parser = crate::files::named_path())]
+    #[arg(value_parser = byzantine_cli_base::files::named_path())]
     directory: PathBuf,
     #[command(flatten)]
     kubectl: Kubectl,

@@ -3,7 +3,7 @@
 //! A replica is two processes: its sidecar, which is this program again, and its app under a
 //! guard. Each reader is one more, under a guard of its own, and so is the relay. All of them end
 //! with this process, however it ends: sidecars and guards stop when their standard input, a pipe from
-//! here, ends. See [`crate::host::app::guard`] for what an app can do about that.
+//! here, ends. See [`byzantine_host::app::guard`] for what an app can do about that.
 
 mod archive;
 mod backoff;
@@ -49,26 +49,25 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use byzantine_adversary::Fault;
+use byzantine_cli_base::output;
+use byzantine_host::console::Console;
+use byzantine_host::project::{Base, ProjectArguments};
 use byzantine_proof::Configuration;
-use clap::Args;
-use tokio::sync::watch;
-
-use crate::error::CliError;
-use crate::host::console::Console;
-use crate::host::project::{Base, ProjectArguments};
-use crate::local::reconfiguration::invalid_outcalls;
-use crate::output;
 use changes::Changes;
+use clap::Args;
 use directory::{Claim, Established, RunDirectory};
 use options::ServiceOptions;
 use plan::{Consent, Plan};
 use reconciler::Reconciler;
 use relay::Relay;
 use shared::{Phase, Shared};
+pub(crate) use sidecar::{SidecarArguments, execute as sidecar};
 use supervisor::Supervisor;
+use tokio::sync::watch;
 use version::{Intent, Version};
 
-pub(crate) use sidecar::{SidecarArguments, execute as sidecar};
+use crate::error::CliError;
+use crate::local::reconfiguration::invalid_outcalls;
 
 /// Arguments of `byz run`.
 #[derive(Debug, Clone, Args)]
@@ -315,7 +314,7 @@ fn current_configuration(
     if let Some(changes) = changes {
         return changes.current.clone();
     }
-    let behavior = byzantine_sidecar::Behavior::goal().number();
+    let behavior = byzantine_base::config::Behavior::goal().number();
     let http = changes::settings(&plan.service.spec.http, behavior);
     Configuration::initial(run.membership().clone(), http)
 }

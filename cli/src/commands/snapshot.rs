@@ -5,14 +5,14 @@ mod progress;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::output;
 use clap::Args;
+use progress::{Goal, Progress};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{Kubectl, failure};
-use crate::output;
 use crate::service::error::ServiceError;
 use crate::service::target::{Order, Replicas, ServiceArguments};
-use progress::{Goal, Progress};
 
 const PERIOD: Duration = Duration::from_millis(250);
 

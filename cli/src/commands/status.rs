@@ -25,18 +25,20 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 
+use byzantine_cli_base::files::paths::ReplicaDirectory;
+use byzantine_cli_base::output::instant::now_ms;
+use byzantine_cli_base::output::{self, OutputFormat};
 use byzantine_status::{EXCERPTS_FILE, Status};
 use clap::Args;
 use http::Uri;
+use page::Page;
 use serde_json::{Value, json};
+use verdict::Verdict;
 
 use crate::client::http_client::{HttpClient, parse_url};
 use crate::error::{CliError, CommandError};
-use crate::files::paths::ReplicaDirectory;
 use crate::kubernetes::error::ClusterError;
 use crate::kubernetes::kubectl::{Kubectl, resource};
-use crate::output::instant::now_ms;
-use crate::output::{self, OutputFormat};
 use crate::service::activity::has_no_sidecar;
 use crate::service::admin::ask;
 use crate::service::availability::faults_left;
@@ -44,8 +46,6 @@ use crate::service::data::{self, ServiceRecord};
 use crate::service::last_copies;
 use crate::service::target::data_words;
 use crate::signals;
-use page::Page;
-use verdict::Verdict;
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -4,12 +4,19 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use bytes::Bytes;
+use byzantine_cli_base::files;
+use byzantine_cli_base::files::FileError;
+use byzantine_cli_base::files::pasted;
+use byzantine_cli_base::files::spool::{self, Body, MAX_BODY_BYTES, Quota, SpoolError};
+use byzantine_cli_base::output::instant::max_age;
+use byzantine_cli_base::output::{self, OutputFormat};
 use byzantine_proof::{
     Client, Conditions, Digest, IdempotencyKey, OwnRequest, Pending, Policy, PublicKey, SavedFile,
     SavedResponse, VerifiedSaved, VerifyError, claimed_origin, decode_text, verify_saved_head,
 };
 use clap::Args;
 use http::{HeaderMap, HeaderValue, header};
+use rejection::Advice;
 
 use crate::client::epochs::KnownEpochs;
 use crate::client::error::ClientError;
@@ -18,13 +25,6 @@ use crate::client::http_client::parse_url;
 use crate::client::input;
 use crate::client::request::{RequestOptions, body, borrowed};
 use crate::error::CliError;
-use crate::files;
-use crate::files::FileError;
-use crate::files::pasted;
-use crate::files::spool::{self, Body, MAX_BODY_BYTES, Quota, SpoolError};
-use crate::output::instant::max_age;
-use crate::output::{self, OutputFormat};
-use rejection::Advice;
 
 mod epoch;
 mod rejection;

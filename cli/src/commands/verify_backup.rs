@@ -4,15 +4,15 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::{Duration, UNIX_EPOCH};
 
-use byzantine_sidecar::backup::Unpacked;
+use byzantine_cli_base::output::{self, OutputFormat};
+use byzantine_host::scratch::Scratch;
+use byzantine_maintenance::backup::Unpacked;
 use clap::Args;
 use serde_json::json;
 
 use crate::client::input;
 use crate::error::CliError;
-use crate::host::scratch::Scratch;
 use crate::local::unpacking;
-use crate::output::{self, OutputFormat};
 
 /// The last millisecond of the year 9999, after which a time cannot be shown.
 const LATEST_MS: u64 = 253_402_300_799_999;
@@ -32,7 +32,7 @@ Example:
   byz verify-backup wallet.age --identity identity --policy policy")]
 pub(crate) struct VerifyBackupArguments {
     /// The file of `byz online-backup`
-    #[arg(value_parser = crate::files::named_path())]
+    #[arg(value_parser = byzantine_cli_base::files::named_path())]
     file: PathBuf,
     /// The file of age-keygen with the recipient's secret key, or - for standard input
     #[arg(short, long, value_name = "FILE")]
@@ -41,7 +41,7 @@ pub(crate) struct VerifyBackupArguments {
     #[arg(long, env = "BYZANTINE_POLICY", value_name = "FILE")]
     policy: Option<PathBuf>,
     /// Keep the verified plaintext in this new directory
-    #[arg(long, value_name = "DIR", value_parser = crate::files::named_path())]
+    #[arg(long, value_name = "DIR", value_parser = byzantine_cli_base::files::named_path())]
     unpack: Option<PathBuf>,
     /// The output format
     #[arg(long, value_enum, default_value_t, value_name = "FORMAT")]

@@ -4,14 +4,14 @@ use std::fmt::Display;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::output;
+use byzantine_cli_base::output::prompt;
 use byzantine_recovery::Position;
 use byzantine_status::{BlockingRequest, Remedy, VoidStatus};
 use clap::Args;
 
 use crate::error::{CliError, CommandError};
 use crate::kubernetes::kubectl::{Kubectl, failure};
-use crate::output;
-use crate::output::prompt;
 use crate::service::admin;
 use crate::service::target::{Order, Replicas, ServiceArguments};
 

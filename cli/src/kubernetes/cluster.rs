@@ -6,9 +6,12 @@ mod sighting;
 
 use std::sync::Arc;
 
+use byzantine_cli_base::output;
 use byzantine_proof::Policy;
+use forwards::Forwards;
 use http::Uri;
 use serde_json::Value;
+use sighting::Sighting;
 
 use super::error::ClusterError;
 use crate::client::error::ClientError;
@@ -16,9 +19,6 @@ use crate::client::http_client::HttpClient;
 use crate::client::{Client, ClientOptions, Fetched};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{Kubectl, KubectlError, items, name_of};
-use crate::output;
-use forwards::Forwards;
-use sighting::Sighting;
 
 /// The service of a client.
 pub(crate) struct Cluster {

@@ -15,6 +15,9 @@ use std::time::{Duration, Instant};
 
 use byzantine_proof::Configuration;
 use clap::{Arg, Args};
+pub(crate) use forward::Forward;
+pub(crate) use process::{Process, end_all, exit};
+use scope::Scope;
 use serde_json::Value;
 use tokio::io::AsyncWriteExt as _;
 use tokio::process::Command;
@@ -22,9 +25,6 @@ use tokio::sync::OnceCell;
 
 use super::error::ClusterError;
 use crate::error::CliError;
-pub(crate) use forward::Forward;
-pub(crate) use process::{Process, end_all, exit};
-use scope::Scope;
 
 /// The resource's type.
 pub(crate) const RESOURCE: &str = "byzantineservices.byzantine.dev";
@@ -75,7 +75,7 @@ pub(crate) enum KubectlError {
     NotStarted(io::Error),
     #[error("kubectl {verb} timed out")]
     TimedOut { verb: String },
-    #[error("kubectl {verb} failed: {}", crate::output::foreign::line(.said))]
+    #[error("kubectl {verb} failed: {}", byzantine_cli_base::output::foreign::line(.said))]
     Failed { verb: String, said: String },
 }
 
@@ -153,9 +153,11 @@ impl Kubectl {
         if output.stdout.trim_ascii().is_empty() {
             return Ok(Value::Null);
         }
-        crate::output::foreign::object(&output.stdout).map_err(|error| KubectlError::Failed {
-            verb: verb(&words),
-            said: format!("it printed no JSON: {error}"),
+        byzantine_cli_base::output::foreign::object(&output.stdout).map_err(|error| {
+            KubectlError::Failed {
+                verb: verb(&words),
+                said: format!("it printed no JSON: {error}"),
+            }
         })
     }
 

@@ -5,18 +5,18 @@ mod view;
 
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::output;
 use byzantine_config::Command;
 use byzantine_resource::{API_VERSION, Exec, Purge};
 use byzantine_switch::{Attempt, Hold, Stage};
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
+use view::{Edit, Progress, View};
 
 use super::kubectl::{
     Kubectl, KubectlError, REPLICA_LABEL, RESOURCE, SERVICE_LABEL, failure, name_of, resource,
 };
 use crate::error::CliError;
-use crate::output;
-use view::{Edit, Progress, View};
 
 const POLL: Duration = Duration::from_millis(500);
 

@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
+use byzantine_cli_base::files::paths::ReplicaDirectory;
 use byzantine_proof::{Chain, HttpSettings, Membership};
-use byzantine_sidecar::storage::configurations::Configurations;
-
-use crate::files::paths::ReplicaDirectory;
+use byzantine_store::configurations::Configurations;
 
 /// The longest verified chain. Every other must be a prefix of it.
 pub(crate) fn longest(

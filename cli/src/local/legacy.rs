@@ -5,6 +5,10 @@
 use std::fs;
 use std::path::Path;
 
+use byzantine_cli_base::files::FileError;
+use byzantine_cli_base::files::paths::{ReplicaDirectory, SERVICE_FILE};
+use byzantine_cli_base::files::write_error;
+use byzantine_cli_base::{files, output};
 use byzantine_determinism::Secret;
 use byzantine_migration::{KEPT, Migrated, ReplicaPaths, Settings, migrate_service};
 use byzantine_proof::{FieldNames, Policy};
@@ -12,12 +16,8 @@ use byzantine_resource::{Determinism, Http, Spec};
 use serde_json::{Value, json};
 
 use crate::error::CliError;
-use crate::files::FileError;
-use crate::files::paths::{ReplicaDirectory, SERVICE_FILE};
-use crate::files::write_error;
 use crate::service::data::{self, ServiceRecord, is_old_record};
 use crate::service::membership;
-use crate::{files, output};
 
 /// Returns whether `directory` held data of the old release. `report` receives the summary.
 pub(crate) fn migrate_if_old(directory: &Path, report: fn(&str)) -> Result<bool, CliError> {

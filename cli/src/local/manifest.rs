@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use byzantine_cli_base::{files, output};
 use byzantine_resource::{ByzantineService, Problem, ResourceError, decode};
 
 use crate::error::CliError;
-use crate::{files, output};
 
 /// The service in `file`, for a command that works with an existing one; `name` selects one of
 /// several.

@@ -7,15 +7,15 @@ use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::files::{self, write_error};
+use byzantine_cli_base::output;
 use byzantine_config::Command;
 use byzantine_switch::{Attempt, Stage};
 use serde::{Deserialize, Serialize};
 
 use super::reconfiguration::Local;
 use crate::error::CliError;
-use crate::files::{self, write_error};
 use crate::kubernetes::kubectl::failure;
-use crate::output;
 use crate::service::activity::is_running;
 use crate::signals::StopRequests;
 

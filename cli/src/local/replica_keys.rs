@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
-use byzantine_sidecar::storage::keystore::{Keystore, NEXT_KEYS};
+use byzantine_cli_base::files::{self, write_error};
+use byzantine_store::keystore::{Keystore, NEXT_KEYS};
 
 use crate::error::CliError;
-use crate::files::{self, write_error};
 
 /// The keys that a rotation gives to the replica whose keys are in `directory`.
 pub(crate) fn next_keys(directory: &Path) -> Result<Keystore, CliError> {

@@ -2,15 +2,15 @@
 
 use std::path::Path;
 
+use byzantine_cli_base::files::paths::{NEXT_VERSION_FILE, SERVING_FILE};
 use byzantine_determinism::AGREED_TIMING;
+use byzantine_host::app::launch::Variables;
 use byzantine_resource::{ByzantineService, Determinism, EnvironmentVariable};
 use clap::Args;
 use serde::Serialize;
 
 use super::versions::Description;
 use crate::error::CliError;
-use crate::files::paths::{NEXT_VERSION_FILE, SERVING_FILE};
-use crate::host::app::launch::Variables;
 
 pub(crate) const FLAG: &str = "--agreed-timing";
 

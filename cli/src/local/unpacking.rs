@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::files::{self, read_error};
+use byzantine_cli_base::output;
+use byzantine_maintenance::backup::{self, BackupError, Identities, Unpacked};
 use byzantine_proof::Policy;
-use byzantine_sidecar::backup::{self, BackupError, Identities, Unpacked};
 
 use crate::error::CliError;
-use crate::files::{self, read_error};
-use crate::output;
 use crate::signals::Interruptions;
 
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);

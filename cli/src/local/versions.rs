@@ -7,19 +7,21 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use byzantine_behavior::Feature;
+use byzantine_cli_base::files;
+use byzantine_cli_base::files::FileError;
+use byzantine_cli_base::files::paths::{
+    ACCOMPANIED_FILE, NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE,
+};
 use byzantine_config::ReaderPaths;
+use byzantine_host::project::Base;
 use byzantine_proof::Configuration;
 use byzantine_resource::{Application, Connections, ReplicaOverride, State, StateType, Upstream};
-use byzantine_sidecar::Behavior;
+use byzantine_store::behavior_record;
 use byzantine_switch::Settings;
 use serde::{Deserialize, Serialize};
 
 use super::stored_fields::StoredFields;
 use crate::error::CliError;
-use crate::files;
-use crate::files::FileError;
-use crate::files::paths::{ACCOMPANIED_FILE, NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE};
-use crate::host::project::Base;
 use crate::service::data::{ServiceRecord, is_zero};
 
 /// A version as it is stored, apart from its files.
@@ -148,6 +150,6 @@ pub(crate) fn discard_next(directory: &Path) -> Result<(), CliError> {
 pub(crate) fn is_confined(directory: &Path) -> Result<bool, CliError> {
     let serving = Description::read(&directory.join(SERVING_FILE))?;
     let label = serving.map_or_default(|it| it.label);
-    let created = Behavior::read(directory)?;
+    let created = behavior_record::read(directory)?;
     Ok(created.is_some_and(|it| it.library(&label).has(Feature::ReadOnlyOutside)))
 }

@@ -3,7 +3,7 @@
 use std::fs::{File, TryLockError};
 use std::path::Path;
 
-use crate::files::paths::{LOCK_FILE, NEXT_VERSION_FILE};
+use byzantine_cli_base::files::paths::{LOCK_FILE, NEXT_VERSION_FILE};
 
 /// Whether a `byz run` holds the directory.
 pub(crate) fn is_running(directory: &Path) -> bool {

@@ -5,12 +5,12 @@ mod response;
 #[cfg(target_os = "linux")]
 use std::path::PathBuf;
 
+use response::exchange;
+pub(crate) use response::{Failure, Sink};
 use serde::Serialize;
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{CONTAINER_PROGRAM, Kubectl, POD_CONFIG, REQUEST_TIMEOUT};
-use response::exchange;
-pub(crate) use response::{Failure, Sink};
 
 pub(crate) struct Replica {
     pub(crate) number: usize,
@@ -33,7 +33,7 @@ impl Replica {
         let done = match &self.place {
             #[cfg(target_os = "linux")]
             Place::Data(data) => {
-                let stream = byzantine_sidecar::backup::connect(data).await;
+                let stream = byzantine_maintenance::backup::connect(data).await;
                 let stream = stream.map_err(|error| {
                     let why = format!("no sidecar listens in {}: {error}", data.display());
                     Failure::of(why, "start the service, and run this as the sidecar's user")

@@ -5,17 +5,17 @@ mod legacy;
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files;
+use byzantine_cli_base::files::FileError;
+use byzantine_cli_base::files::paths::{DEFAULT_PARENT, LOCK_FILE, SERVICE_FILE};
 use byzantine_proof::Membership;
 use byzantine_resource::{Connections, Determinism, Http};
+pub(crate) use legacy::is_old_record;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::error::ServiceError;
 use crate::error::CliError;
-use crate::files;
-use crate::files::FileError;
-use crate::files::paths::{DEFAULT_PARENT, LOCK_FILE, SERVICE_FILE};
-pub(crate) use legacy::is_old_record;
 
 /// Ports between two replicas' gateways.
 pub(crate) const PORT_STEP: u16 = 10;

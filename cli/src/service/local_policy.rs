@@ -5,12 +5,12 @@
 
 use std::path::PathBuf;
 
+use byzantine_cli_base::output;
 use http::Uri;
 
 use super::data::{self, ServiceRecord};
 use crate::client::ClientOptions;
 use crate::error::CliError;
-use crate::output;
 
 /// The options, with the policy of the local service that has all `gateways`, unless they
 /// name a policy.

@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
+use byzantine_cli_base::files;
+use byzantine_cli_base::files::pasted;
 use byzantine_proof::{Membership, decode_text};
 
 use super::error::ServiceError;
 use crate::error::CliError;
-use crate::files;
-use crate::files::pasted;
 
 /// Far more than a membership of 32 replicas takes, even in UTF-16.
 const MAX_MEMBERSHIP_BYTES: u64 = 64 * 1024;

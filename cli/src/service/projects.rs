@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files::paths::{DEFAULT_PARENT, PROJECT_RECORD, SERVICE_FILE};
+use byzantine_cli_base::output::foreign::line;
 use serde::Deserialize;
 
 use crate::error::CliError;
-use crate::files::paths::{DEFAULT_PARENT, PROJECT_RECORD, SERVICE_FILE};
-use crate::output::foreign::line;
 
 /// The most entries of one directory that are searched for a data directory.
 const MAX_ENTRIES: usize = 4096;
@@ -52,7 +52,8 @@ fn project_with(directory: &Path, place: &Path) -> Option<PathBuf> {
     if !directory.join(SERVICE_FILE).is_file() || !directory.join(PROJECT_RECORD).is_file() {
         return None;
     }
-    let recorded: Recorded = crate::files::read_record(&directory.join(PROJECT_RECORD)).ok()??;
+    let recorded: Recorded =
+        byzantine_cli_base::files::read_record(&directory.join(PROJECT_RECORD)).ok()??;
     let mut project = recorded.project?;
     // A data directory in the project moves with it.
     if let Ok(inner) = recorded.directory.strip_prefix(&project)

@@ -6,15 +6,15 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 #[cfg(target_os = "linux")]
-use byzantine_config::Config;
+use byzantine_base::error::SidecarError;
 #[cfg(target_os = "linux")]
-use byzantine_sidecar::SidecarError;
+use byzantine_config::Config;
 use clap::Args;
+pub(crate) use replicas::{Order, Replicas};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::Kubectl;
 use crate::kubernetes::kubectl::resource::resource_name_or;
-pub(crate) use replicas::{Order, Replicas};
 
 /// Which replicas a command is for, on Kubernetes or on this machine.
 #[derive(Debug, Args)]

@@ -1,10 +1,10 @@
 //! A replica whose votes reach some peers damaged, as do those of others that it passes on. The
 //! peers must blame the sender of the damage, not the signer of what was damaged.
 
+use byzantine_base::runtime::interposer::Interposer;
+use byzantine_base::runtime::interposer::{Outbound, Outgoing};
 use byzantine_consensus::{Frame, Give};
 use byzantine_proof::Signature;
-use byzantine_sidecar::Interposer;
-use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
 
 use crate::Seed;
 use crate::rewrite::{another, for_each_peer};

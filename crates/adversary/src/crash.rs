@@ -3,9 +3,9 @@
 use std::process;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use byzantine_base::runtime::interposer::Interposer;
+use byzantine_base::runtime::interposer::{Outbound, Outgoing};
 use byzantine_consensus::Frame;
-use byzantine_sidecar::Interposer;
-use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
 
 /// COMMITs before the end.
 const COMMITS: usize = 100;

@@ -5,9 +5,9 @@
 //! sequence; whom it deceives changes from sequence to sequence, so that now the one, now the
 //! other may gather votes. All its PREPAREs and COMMITs go out twice, for two digests.
 
+use byzantine_base::runtime::interposer::Interposer;
+use byzantine_base::runtime::interposer::{Outbound, Outgoing};
 use byzantine_consensus::{Batch, Content, Frame, Vote};
-use byzantine_sidecar::Interposer;
-use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
 
 use crate::Seed;
 use crate::rewrite::{another, for_each_peer};

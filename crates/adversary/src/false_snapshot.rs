@@ -2,12 +2,12 @@
 //! else has, newer than all, and damages those that it really has.
 
 use bytes::Bytes;
+use byzantine_base::runtime::interposer::Interposer;
+use byzantine_base::runtime::interposer::{Outbound, Outgoing};
 use byzantine_consensus::{Digest, Frame, Sequence};
-use byzantine_sidecar::Interposer;
-use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
-use byzantine_sidecar::storage::directory_snapshots::{Content, Listing, Node, Offer};
-use byzantine_sidecar::storage::snapshots::Manifest;
 use byzantine_sidecar::transfer::{DirectoryMessage, Message};
+use byzantine_store::directory_snapshots::{Content, Listing, Node, Offer};
+use byzantine_store::snapshots::Manifest;
 
 /// A state of the wallet in which one account owns everything.
 const STATE: &[u8] = b"{\"ordinal\":999999999,\"answer\":{\"status\":200,\"body\":\"\"},\

@@ -5,8 +5,8 @@ use std::thread;
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_sidecar::Interposer;
-use byzantine_sidecar::runtime::interposer::{Isolation, Outbound, Outgoing};
+use byzantine_base::runtime::interposer::Interposer;
+use byzantine_base::runtime::interposer::{Isolation, Outbound, Outgoing};
 use http::{HeaderMap, StatusCode};
 use tokio::sync::watch;
 
@@ -62,7 +62,7 @@ impl Interposer for Isolated {
 mod tests {
     use std::fs;
 
-    use byzantine_sidecar::Honest;
+    use byzantine_base::runtime::interposer::Honest;
 
     use super::*;
 

@@ -16,7 +16,7 @@ mod rewrite;
 mod slow;
 mod wrong_answer;
 
-use byzantine_sidecar::Interposer;
+use byzantine_base::runtime::interposer::Interposer;
 
 pub use crate::fault::{Fault, UnknownFault};
 

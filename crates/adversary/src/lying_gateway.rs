@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
-use byzantine_sidecar::Interposer;
+use byzantine_base::runtime::interposer::Interposer;
 use http::{HeaderValue, Response, StatusCode, header};
 
 use crate::Seed;

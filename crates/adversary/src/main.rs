@@ -11,11 +11,11 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use byzantine_adversary::{Seed, interposer};
+use byzantine_base::runtime::interposer::Honest;
+use byzantine_base::runtime::interposer::Interposer;
 use byzantine_sidecar::sidecar::copy;
 use byzantine_sidecar::sidecar::program::{self, Arguments};
-use byzantine_sidecar::{Honest, Interposer};
 use clap::Parser as _;
-
 use isolation::Isolated;
 
 const NAME: &str = "byzantine-sidecar-test";

@@ -1,8 +1,8 @@
 //! A replica that hears everything and says nothing: to its peers it is as good as dead, but it
 //! still accepts clients.
 
-use byzantine_sidecar::Interposer;
-use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
+use byzantine_base::runtime::interposer::Interposer;
+use byzantine_base::runtime::interposer::{Outbound, Outgoing};
 
 /// Sends no frames.
 pub(crate) struct Mute;

@@ -1,7 +1,7 @@
 //! What all faults on the wire share: frames of which each peer gets its own.
 
+use byzantine_base::runtime::interposer::{Outbound, Outgoing};
 use byzantine_consensus::{Digest, Frame, Vote};
-use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
 
 /// Sends each recipient what `rewrite` makes for its place among the other members.
 pub(crate) fn for_each_peer(
@@ -27,11 +27,11 @@ pub(crate) fn another(vote: Vote) -> Vote {
 pub(crate) mod scene {
     use std::sync::Arc;
 
+    use byzantine_base::runtime::interposer::Interposer;
     use byzantine_consensus::{
         Batch, Content, Keys, Members, RequestId, Sequence, Signed, UnixMillis, View,
     };
     use byzantine_proof::{Membership, ReplicaId, SecretKey};
-    use byzantine_sidecar::Interposer;
 
     use super::*;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use byzantine_sidecar::Interposer;
-use byzantine_sidecar::runtime::interposer::{Outbound, Outgoing};
+use byzantine_base::runtime::interposer::Interposer;
+use byzantine_base::runtime::interposer::{Outbound, Outgoing};
 
 /// How late.
 const DELAY: Duration = Duration::from_millis(300);

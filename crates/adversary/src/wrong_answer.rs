@@ -1,7 +1,7 @@
 //! A replica whose app is owned by an attacker: each answer is altered before it is agreed on.
 
 use bytes::Bytes;
-use byzantine_sidecar::Interposer;
+use byzantine_base::runtime::interposer::Interposer;
 use http::header::HeaderName;
 use http::{HeaderMap, HeaderValue, StatusCode};
 

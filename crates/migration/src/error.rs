@@ -3,9 +3,9 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use byzantine_sidecar::SidecarError;
-use byzantine_sidecar::storage::keystore::KeystoreError;
-use byzantine_sidecar::storage::ledger::LedgerError;
+use byzantine_base::error::SidecarError;
+use byzantine_store::keystore::KeystoreError;
+use byzantine_store::ledger::LedgerError;
 
 /// Why a migration stopped. The original data is intact in every case.
 #[derive(Debug, thiserror::Error)]

@@ -8,10 +8,11 @@ use std::io::ErrorKind;
 use std::mem::swap;
 use std::path::{Path, PathBuf};
 
+use byzantine_base::config::Behavior;
 use byzantine_files::ignore_missing;
 use byzantine_proof::{Membership, Policy, ReplicaId};
-use byzantine_sidecar::Behavior;
-use byzantine_sidecar::storage::keystore::Keystore;
+use byzantine_store::behavior_record;
+use byzantine_store::keystore::Keystore;
 
 use crate::membership::{holder, successor};
 use crate::old::{JOURNAL, LEDGER, Source};
@@ -134,7 +135,7 @@ impl ReplicaFiles {
             rename(&keys.join(VOTE_KEY), &keys.join(EXCHANGED_KEY))?;
             self.finish_key_exchange()?;
         }
-        Ok(Behavior::V1.write(keys)?)
+        Ok(behavior_record::write(Behavior::V1, keys)?)
     }
 
     /// Lets sidecars use the directory.

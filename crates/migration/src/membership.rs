@@ -11,7 +11,7 @@
 use std::mem::swap;
 
 use byzantine_proof::{Membership, ReplicaId};
-use byzantine_sidecar::storage::keystore::Keystore;
+use byzantine_store::keystore::Keystore;
 
 /// The membership that follows `old`.
 pub(crate) fn successor(old: &Membership) -> Membership {

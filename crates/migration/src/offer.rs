@@ -2,7 +2,7 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::{Checkpoint, Cosignature, Digest, Membership, ReplicaId, Signature};
-use byzantine_sidecar::storage::keystore::Keystore;
+use byzantine_store::keystore::Keystore;
 
 use crate::progress::Report;
 use crate::translate::Translation;

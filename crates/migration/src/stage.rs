@@ -4,14 +4,14 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use byzantine_base::message::migrated::MigratedCall;
 use byzantine_consensus::{
     Answer, Blob, Body, Certificate, Certified, CheckpointCertificate, ExecutionItem, Judgement,
     Sequence, Settled,
 };
 use byzantine_proof::{Digest, Membership, ReplicaId};
-use byzantine_sidecar::message::migrated::MigratedCall;
-use byzantine_sidecar::storage::blobs::BlobStore;
-use byzantine_sidecar::storage::ledger::{History as _, Ledger};
+use byzantine_store::blobs::BlobStore;
+use byzantine_store::ledger::{History as _, Ledger};
 
 use crate::offer::Quorum;
 use crate::old::{Call, LEDGER};

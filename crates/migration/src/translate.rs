@@ -5,6 +5,9 @@
 //! result is a function of the history and the settings, so all replicas get the same log.
 
 use bytes::Bytes;
+use byzantine_base::config::Behavior;
+use byzantine_base::message::migrated::MigratedCall;
+use byzantine_base::message::request::RequestRules;
 use byzantine_consensus::limits::{BODY_BYTES, WINDOW};
 use byzantine_consensus::{
     Answer, Batch, Body, Content, Request, RequestId, Sequence, Settled, SettledAnswer, UnixMillis,
@@ -14,9 +17,6 @@ use byzantine_proof::{
     BatchLeaf, Checkpoint, Digest, FieldBlock, LeafKind, LegacyKind, Membership, RequestFields,
     ResponseLeaf, forwarded,
 };
-use byzantine_sidecar::Behavior;
-use byzantine_sidecar::message::migrated::MigratedCall;
-use byzantine_sidecar::message::request::RequestRules;
 
 use crate::old::{Call, Exchange, Executed, History};
 use crate::progress::{Progress, Report};

@@ -4,21 +4,23 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_base::telemetry::status::{
+    AppVersionStatus, ConfigurationStatus, Fingerprint, Status,
+};
+use byzantine_base::telemetry::unix_milliseconds;
 use byzantine_behavior::adopted;
 use byzantine_determinism::workers;
 use byzantine_proof::Chain;
 use byzantine_status::{BehaviorAdoption, CallingStatus, Cause, LedgerStatus};
+use byzantine_store::directory_snapshots::Topic;
+use byzantine_store::version_settings::{VersionSettings, how_to_confirm};
+use byzantine_submission::voids::VoidView;
 use http::StatusCode;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use super::server::{Page, Pages, json, plain, serve};
 use super::{Admin, HeldDataReporter, LedgerReporter, launcher, outbound, voids};
-use crate::storage::directory_snapshots::Topic;
-use crate::storage::version_settings::{VersionSettings, how_to_confirm};
-use crate::submission::voids::VoidView;
-use crate::telemetry::status::{AppVersionStatus, ConfigurationStatus, Fingerprint, Status};
-use crate::telemetry::unix_milliseconds;
 
 /// How long a terminating pod keeps serving while kube-proxy removes it from the Service. A
 /// connection that is routed to a pod that is gone hangs, instead of being refused.

@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use crate::runtime::tasks::lock;
-use crate::telemetry::status::Divergence;
+use byzantine_base::runtime::tasks::lock;
+use byzantine_base::telemetry::status::Divergence;
 
 /// The file's name in a replica's data directory.
 pub(crate) const EXCERPTS_FILE: &str = byzantine_status::EXCERPTS_FILE;

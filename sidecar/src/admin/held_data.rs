@@ -8,16 +8,15 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
+use byzantine_base::runtime::tasks::lock;
 use byzantine_config::Config;
 use byzantine_consensus::Sequence;
 use byzantine_status::{EXCERPTS_FILE, HeldCopy, HeldData, HeldKind, PurgeStatus, Status};
+use byzantine_store::directory_snapshots::{RECORDS, STORE};
+use byzantine_store::ledger::Ledger;
+use byzantine_store::snapshots::Snapshots;
+use byzantine_store::versions::{self, HANDOVER, SNAPSHOTS};
 use tokio::sync::watch;
-
-use crate::runtime::tasks::lock;
-use crate::storage::directory_snapshots::{RECORDS, STORE};
-use crate::storage::ledger::Ledger;
-use crate::storage::snapshots::Snapshots;
-use crate::storage::versions::{self, HANDOVER, SNAPSHOTS};
 
 /// The files of a version's store that show that it holds a copy.
 const COPY_RECORDS: [&str; 2] = ["kept", "promised"];

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
+use byzantine_base::telemetry::FORECAST_SECONDS;
 use byzantine_config::{Config, History, StateKind};
 use byzantine_status::{LedgerStatus, NotPruning, PruningObstacle};
+use byzantine_store::disk_space::{DiskMonitor, Space};
+use byzantine_store::growth::Growth;
+use byzantine_store::ledger::Ledger;
+use byzantine_store::snapshots::Snapshots;
 
 use crate::driver::Replays;
-use crate::storage::disk_space::{DiskMonitor, Space};
-use crate::storage::growth::Growth;
-use crate::storage::ledger::Ledger;
-use crate::storage::snapshots::Snapshots;
-use crate::telemetry::FORECAST_SECONDS;
 
 const SET_BOUNDED: &str = "set spec.storage.ledger.history to Bounded (byz run --history bounded)";
 

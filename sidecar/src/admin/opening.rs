@@ -5,10 +5,10 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Instant;
 
+use byzantine_base::runtime::tasks::run_blocking;
 use tokio::net::TcpListener;
 
 use super::server::{Page, Pages, before_start, serve};
-use crate::runtime::tasks::run_blocking;
 
 /// Runs blocking work, and meanwhile reports the replica as alive and not ready.
 pub(crate) async fn while_opening<T: Send + 'static>(

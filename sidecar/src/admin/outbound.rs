@@ -5,9 +5,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use byzantine_determinism::{Connections, Destination};
+use byzantine_executor::listening_sockets;
 use byzantine_status::{OutboundDestination, OutboundStatus, Status, direct_calls};
-
-use crate::executor::listening_sockets;
 
 /// The time between two searches for new refusals.
 const PERIOD: Duration = Duration::from_secs(1);

@@ -3,24 +3,24 @@
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
+use byzantine_base::config::Behavior;
+use byzantine_base::config::StateKind;
+use byzantine_base::telemetry::detail::Detail;
+use byzantine_base::telemetry::status::{
+    AppStatus, DirectoryStatus, Divergence, PastStatus, PeerStatus, Status,
+};
+use byzantine_base::telemetry::{Telemetry, unix_milliseconds};
 use byzantine_consensus::{Abstention, Sequence, Standing};
 use byzantine_proof::{Membership, ReplicaId};
 use byzantine_status::Cause;
+use byzantine_store::disk_space::DiskMonitor;
+use byzantine_store::ledger::Ledger;
+use byzantine_store::snapshots::Snapshots;
+use byzantine_submission::{AppHealth, Diverged};
 use tokio::sync::watch;
 
 use super::excerpts::Excerpts;
-use crate::config::Behavior;
-use crate::config::StateKind;
 use crate::driver::Snapshot;
-use crate::storage::disk_space::DiskMonitor;
-use crate::storage::ledger::Ledger;
-use crate::storage::snapshots::Snapshots;
-use crate::submission::{AppHealth, Diverged};
-use crate::telemetry::detail::Detail;
-use crate::telemetry::status::{
-    AppStatus, DirectoryStatus, Divergence, PastStatus, PeerStatus, Status,
-};
-use crate::telemetry::{Telemetry, unix_milliseconds};
 
 const GUEST: &str = "this replica's keys are not in the membership: it was removed, or the members \
                      have not approved a successor that lists it yet";
@@ -195,7 +195,7 @@ impl Reporter {
             listening: if health.healthy || health.rebuilding {
                 Vec::new()
             } else {
-                crate::executor::listening_in_pod()
+                byzantine_executor::listening_in_pod()
             },
             replay: health.replay,
             replay_mismatch: health.replay_mismatch,

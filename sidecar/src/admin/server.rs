@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_base::runtime::connection_limit::ConnectionSlots;
+use byzantine_base::runtime::listeners::accept;
 use http::{Method, Request, Response, StatusCode, header};
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -12,9 +14,6 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
-
-use crate::runtime::connection_limit::ConnectionSlots;
-use crate::runtime::listeners::accept;
 
 /// The most connections at a time; when another comes, the oldest goes.
 const CONNECTIONS: usize = 64;

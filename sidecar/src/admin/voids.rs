@@ -1,11 +1,10 @@
 //! The page `/voids`.
 
+use byzantine_base::config::limits::LISTED_VOIDS;
+use byzantine_base::message::void_vote::Ground;
+use byzantine_base::telemetry::status::{BlockingRequest, VoidStatus};
 use byzantine_proof::Membership;
-
-use crate::config::limits::LISTED_VOIDS;
-use crate::message::void_vote::Ground;
-use crate::submission::voids::{Blocker, VoidView};
-use crate::telemetry::status::{BlockingRequest, VoidStatus};
+use byzantine_submission::voids::{Blocker, VoidView};
 
 pub(super) fn status(view: &VoidView, members: &Membership, now: u64) -> VoidStatus {
     let last = |ground| {

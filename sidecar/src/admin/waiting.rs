@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
+use byzantine_base::telemetry::status::{EnrolmentStatus, Fingerprint, Status};
 use http::StatusCode;
 use tokio::net::TcpListener;
 use tokio::sync::watch;
 
 use super::server::{Page, Pages, before_start, json, plain, serve};
-use crate::telemetry::status::{EnrolmentStatus, Fingerprint, Status};
 
 /// Speaks for a replica that is not a member yet.
 pub(crate) struct WaitingAdmin {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use byzantine_base::config::Behavior;
 use byzantine_behavior::{Feature, Version};
 use byzantine_config::StateKind;
 use byzantine_consensus::Digest;
@@ -11,7 +12,6 @@ use byzantine_status::{AdoptionDelay, BehaviorAdoption};
 
 use super::Driver;
 use super::lifecycle::Shutdown;
-use crate::config::Behavior;
 
 /// How long a new driver waits, so that it knows its administrator's successor and its peers' progress.
 const SETTLING: Duration = Duration::from_secs(2);

@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_base::telemetry::status::SuccessorStatus;
 use byzantine_behavior::{Version, adopted};
 use byzantine_consensus::{Ask, Event, Frame, Sequence, Status};
+use byzantine_peers::{PeerEvent, guest_id, is_guest};
 use byzantine_proof::{Configuration, Member, ReplicaId};
 
 use super::Driver;
 use super::adoption::Adoption;
-use crate::peers::{PeerEvent, guest_id, is_guest};
-use crate::telemetry::status::SuccessorStatus;
 
 /// A replica has caught up if it has what was certified here one to two of these periods ago.
 const LAG: Duration = Duration::from_secs(2);

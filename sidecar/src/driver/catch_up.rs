@@ -3,12 +3,12 @@
 //! Meanwhile the core rests: it is told nothing and says nothing. Then it is made anew from the
 //! ledger and from what its journal would hold, as after a restart; so it keeps all its votes.
 
+use byzantine_base::error::SidecarError;
 use byzantine_consensus::{Ending, Event, Frame, Recipients, Recovered, Replica};
 
 use super::comparison::Comparison;
 use super::lifecycle::Core;
 use super::{Driver, time};
-use crate::error::SidecarError;
 use crate::transfer::{Command, Message};
 
 impl Driver {

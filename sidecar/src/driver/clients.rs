@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
+use byzantine_base::config::limits::{ABANDONED_BYTES, ADMITTED_BYTES};
 use byzantine_consensus::limits::{GATEWAY_BYTES, GATEWAY_REQUESTS};
 use byzantine_consensus::{Answer, Blob, Dropped, Request, RequestId, Settled};
+use byzantine_submission::{NotAccepted, Proved, Reply, Submission, SubmitError};
 use tokio::sync::oneshot;
 
 use super::queue::{Queue, Share};
-use crate::config::limits::{ABANDONED_BYTES, ADMITTED_BYTES};
-use crate::submission::{NotAccepted, Proved, Reply, Submission, SubmitError};
 
 /// Requests that may wait until fewer are in flight. The gateway admits fewer than these limits.
 const WAITING: usize = 4096;
@@ -251,10 +251,10 @@ pub(super) fn refuse(reply: ReplySender, cause: NotAccepted) {
 
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use byzantine_consensus::Body;
 
     use super::*;
-    use bytes::Bytes;
 
     /// What a client waits on.
     struct Replied {

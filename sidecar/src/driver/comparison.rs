@@ -10,16 +10,15 @@ mod tests;
 
 use std::collections::BTreeMap;
 
+use byzantine_base::config::limits::{COMPARED_BYTES, COMPARED_SEQUENCES};
+use byzantine_base::telemetry::Split;
+use byzantine_base::telemetry::status::Divergence;
 use byzantine_config::ReaderPaths;
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{Answer, Event, Execution, Frame, Give, Outcome, ResultVote, Sequence};
 use byzantine_proof::ReplicaId;
 use byzantine_recovery::differences;
-
-use crate::config::limits::{COMPARED_BYTES, COMPARED_SEQUENCES};
-use crate::submission::readers::{ReaderPort, is_for_reader};
-use crate::telemetry::Split;
-use crate::telemetry::status::Divergence;
+use byzantine_submission::readers::{ReaderPort, is_for_reader};
 use slot::Slot;
 
 /// The answers of recent sequences: the own, those that members claim, and the certified ones.

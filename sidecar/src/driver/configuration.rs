@@ -6,22 +6,22 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_base::config::App;
 use byzantine_consensus::{Approvals, Execution, Members, Outcome, Sequence};
+use byzantine_store::conduct::SharedConduct;
+use byzantine_store::evidence::EvidenceStore;
+use byzantine_store::version_settings::Conversion;
+use byzantine_submission::AppHealth;
+use byzantine_submission::outcalls::OutcallExchange;
+use byzantine_submission::readers::ReaderPort;
+use byzantine_submission::reads::ReadPort;
+use byzantine_submission::restart_points::DuePoint;
 use tokio::sync::{mpsc, watch};
 
 use super::Driver;
 use super::adoption::Adoption;
 use super::approval::Proposal;
 use super::lifecycle::Core;
-use crate::config::App;
-use crate::storage::conduct::SharedConduct;
-use crate::storage::evidence::EvidenceStore;
-use crate::storage::version_settings::Conversion;
-use crate::submission::AppHealth;
-use crate::submission::outcalls::OutcallExchange;
-use crate::submission::readers::ReaderPort;
-use crate::submission::reads::ReadPort;
-use crate::submission::restart_points::DuePoint;
 use crate::transfer::HorizonCommand;
 
 /// How long the links stay open after the end, so that the last ATTEST reaches the others.

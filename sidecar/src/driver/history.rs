@@ -3,11 +3,10 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
+use byzantine_base::runtime::tasks::lock;
 use byzantine_consensus::{Execution, Judgement, Sequence};
-
-use crate::runtime::tasks::lock;
-use crate::storage::ledger::{CallRange, Ledger, LedgerError, call_range};
-use crate::submission::History;
+use byzantine_store::ledger::{CallRange, Ledger, LedgerError, call_range};
+use byzantine_submission::History;
 
 /// Fetched batches that are remembered: far more than the core gives the app in advance.
 const MAX_FETCHED: usize = 4096;

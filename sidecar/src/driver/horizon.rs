@@ -3,12 +3,12 @@
 use std::io::{self, ErrorKind};
 use std::time::{Duration, Instant};
 
+use byzantine_base::error::SidecarError;
+use byzantine_base::telemetry::unix_milliseconds;
 use byzantine_consensus::{Frame, Recipients, UnixMillis};
 use byzantine_proof::Digest;
 
 use super::Driver;
-use crate::error::SidecarError;
-use crate::telemetry::unix_milliseconds;
 use crate::transfer::HorizonCommand;
 
 /// The horizon rests between two moves, so that a peer that adopts it gets the next entries.

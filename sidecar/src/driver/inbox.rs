@@ -5,14 +5,14 @@ use std::task::{Context, Poll};
 use std::time::Instant;
 
 use byzantine_consensus::{Outcome, Request, Sequence};
+use byzantine_peers::{PeerEvent, PeerEvents};
 use byzantine_proof::ReplicaId;
+use byzantine_submission::Submission;
+use byzantine_submission::outcalls::OutcallExchange;
+use byzantine_submission::reads::ReadInput;
 use tokio::sync::mpsc;
 use tokio::time::timeout_at;
 
-use crate::peers::{PeerEvent, PeerEvents};
-use crate::submission::Submission;
-use crate::submission::outcalls::OutcallExchange;
-use crate::submission::reads::ReadInput;
 use crate::transfer::{Command, HorizonCommand};
 
 /// What one turn takes from each source, so that a flood from one leaves room for the others.

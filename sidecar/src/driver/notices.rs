@@ -5,13 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use byzantine_base::message::diff::leaf;
+use byzantine_base::telemetry::status::ObservationKind;
+use byzantine_base::telemetry::{Metrics, PHASES, Page, Sighting, Split, Telemetry};
 use byzantine_consensus::{Notice, Rejection, Request, Sequence, Settled, View};
 use byzantine_proof::{LeafKind, Membership, ReplicaId};
 use byzantine_status::RecentCalls;
-
-use crate::message::diff::leaf;
-use crate::telemetry::status::ObservationKind;
-use crate::telemetry::{Metrics, PHASES, Page, Sighting, Split, Telemetry};
 
 /// Sequences whose phases are timed; more than the core's window.
 const TIMED: usize = 1024;

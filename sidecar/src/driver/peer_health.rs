@@ -5,12 +5,12 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use byzantine_base::telemetry::Sighting;
+use byzantine_base::telemetry::status::ObservationKind;
 use byzantine_consensus::{Frame, Sequence};
 use byzantine_proof::ReplicaId;
 
 use super::Driver;
-use crate::telemetry::Sighting;
-use crate::telemetry::status::ObservationKind;
 
 /// Nothing heard for this long is worth telling.
 const SILENCE: Duration = Duration::from_secs(5);

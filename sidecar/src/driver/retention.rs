@@ -4,18 +4,18 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_base::error::SidecarError;
+use byzantine_base::telemetry::unix_milliseconds;
 use byzantine_consensus::{Answer, Record, Request, Sequence, UnixMillis};
 use byzantine_proof::Digest;
+use byzantine_store::blobs::BlobStore;
+use byzantine_store::disk_space::{DiskMonitor, FreeSpace};
+use byzantine_store::ledger::Dispensable;
+use byzantine_store::snapshots::Snapshots;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
 use super::{Driver, WorldParts};
-use crate::error::SidecarError;
-use crate::storage::blobs::BlobStore;
-use crate::storage::disk_space::{DiskMonitor, FreeSpace};
-use crate::storage::ledger::Dispensable;
-use crate::storage::snapshots::Snapshots;
-use crate::telemetry::unix_milliseconds;
 
 /// Between two attempts to free space.
 const TIDY_INTERVAL: Duration = Duration::from_secs(1);

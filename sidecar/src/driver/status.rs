@@ -2,16 +2,16 @@
 
 use std::time::Instant;
 
+use byzantine_base::telemetry::integer;
+use byzantine_base::telemetry::status::{ScheduleStatus, SuccessorStatus};
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{ScheduleStanding, Standing, Status};
+use byzantine_peers::is_guest;
 use byzantine_proof::ReplicaId;
 use byzantine_status::BehaviorAdoption;
 
 use super::rejoining::Links;
 use super::{Driver, SNAPSHOT_INTERVAL};
-use crate::peers::is_guest;
-use crate::telemetry::integer;
-use crate::telemetry::status::{ScheduleStatus, SuccessorStatus};
 
 /// The replica at one moment.
 #[derive(Debug, Clone, Default)]

@@ -8,14 +8,32 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use blob_exchange::Lacking;
+use byzantine_base::config::Behavior;
+use byzantine_base::error::SidecarError;
+use byzantine_base::message::signature_cache;
+use byzantine_base::runtime::interposer::{Interposer, Outbound};
+use byzantine_base::telemetry::Telemetry;
 use byzantine_behavior::Feature;
 use byzantine_consensus::{
     Batch, Blob, Certified, Config, Content, Entries, Event, Execution, Found, Frame, Members,
     Notice, Outcall, Outcome, Permit, ReadCall, ReadEnd, Recipients, Record, Request, RequestId,
     Sequence, Status, Stopped, World,
 };
+use byzantine_peers::{Peers, is_guest};
 use byzantine_proof::{ClientSignature, Configuration, Digest, ReplicaId};
 use byzantine_recovery::Disclosure;
+use byzantine_store::blobs::BlobStore;
+use byzantine_store::conduct::SharedConduct;
+use byzantine_store::directory;
+use byzantine_store::journal::JournalLog;
+use byzantine_store::ledger::{Ledger, LedgerError};
+use byzantine_store::snapshots::Snapshots;
+use byzantine_submission::outcalls::OutcallExchange;
+use byzantine_submission::readers::ReaderPort;
+use byzantine_submission::restart_points::DuePoint;
+use byzantine_submission::{AppHealth, Proved};
+use reads::Reads;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, watch};
 
@@ -23,25 +41,8 @@ use super::clients::Clients;
 use super::comparison::{Comparison, Effect};
 use super::notices::Notices;
 use super::stages::Stages;
-use super::{Backlog, CallHistory, ConfigurationParts, JournalLog, Offers};
-use crate::config::Behavior;
-use crate::error::SidecarError;
-use crate::message::signature_cache;
-use crate::peers::{Peers, is_guest};
-use crate::runtime::interposer::{Interposer, Outbound};
-use crate::storage::blobs::BlobStore;
-use crate::storage::conduct::SharedConduct;
-use crate::storage::directory;
-use crate::storage::ledger::{Ledger, LedgerError};
-use crate::storage::snapshots::Snapshots;
-use crate::submission::outcalls::OutcallExchange;
-use crate::submission::readers::ReaderPort;
-use crate::submission::restart_points::DuePoint;
-use crate::submission::{AppHealth, Proved};
-use crate::telemetry::Telemetry;
+use super::{Backlog, CallHistory, ConfigurationParts, Offers};
 use crate::transfer::Message;
-use blob_exchange::Lacking;
-use reads::Reads;
 
 /// What a replica acts on.
 pub(crate) struct WorldParts {

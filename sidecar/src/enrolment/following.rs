@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
+use byzantine_base::runtime::backoff::Backoff;
+use byzantine_base::runtime::tasks::jittered;
 use byzantine_proof::{Configuration, Membership};
 
 use super::exchange::{CommandNotice, Directive};
 use super::obstacle::Obstacle;
 use super::{Enroller, FIRST_PAUSE};
-use crate::runtime::backoff::Backoff;
-use crate::runtime::tasks::jittered;
 
 /// After an answer without news. A busy operator gives it without waiting.
 const QUIET_PAUSE: Duration = Duration::from_secs(1);

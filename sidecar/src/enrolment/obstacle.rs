@@ -3,11 +3,10 @@
 use std::io;
 use std::path::PathBuf;
 
+use byzantine_base::telemetry::status::EnrolmentState;
 use byzantine_proof::{ProofError, ReplicaId};
+use byzantine_store::keystore::KeystoreError;
 use http::StatusCode;
-
-use crate::storage::keystore::KeystoreError;
-use crate::telemetry::status::EnrolmentState;
 
 /// Why a replica is not a member yet.
 #[derive(Debug, thiserror::Error)]

@@ -8,6 +8,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_base::config::{self, ConfigError};
+use byzantine_base::runtime::resolver;
 use byzantine_config::Command;
 use byzantine_proof::{ReplicaId, ServiceName};
 use http::{Method, Request, StatusCode, header};
@@ -25,8 +27,6 @@ use tokio_rustls::client::TlsStream;
 use super::exchange::{Answer, Application, Directive, Pinned, Refusal};
 use super::obstacle::Obstacle;
 use super::token::Token;
-use crate::config::{self, ConfigError};
-use crate::runtime::resolver;
 
 /// For resolving, connecting and the handshake together.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(5);

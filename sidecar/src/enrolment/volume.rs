@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 
 use byzantine_config::Command;
 use byzantine_proof::{Configuration, Digest, Membership, ReplicaId, ServiceName};
+use byzantine_store::configurations::Configurations;
+use byzantine_store::keystore::{Keystore, KeystoreError, NEXT_KEYS};
 
 use super::obstacle::Obstacle;
-use crate::storage::configurations::Configurations;
-use crate::storage::keystore::{Keystore, KeystoreError, NEXT_KEYS};
 
 /// Keys and membership of one replica, and what they must fit.
 pub(super) struct Volume {

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use byzantine_config::Config;
+use byzantine_maintenance::backup::{self, MAX_REQUEST_BYTES, Server, Source};
 use byzantine_proof::{Chain, Membership};
 use byzantine_status::BackupMessage;
 use clap::Parser;
@@ -13,7 +14,6 @@ use clap::Parser;
 use super::kubectl_exec::Receipt;
 use super::tool::{exit_code, subcommand};
 use super::{Foundation, Shared};
-use crate::backup::{self, MAX_REQUEST_BYTES, Server, Source};
 use crate::driver::Snapshot;
 
 /// Pass a request of `byz online-backup` to the running sidecar, and print the response.

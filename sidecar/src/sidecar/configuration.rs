@@ -4,10 +4,25 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_base::config::Behavior;
+use byzantine_base::config::limits::buffered_bytes;
+use byzantine_base::error::SidecarError;
+use byzantine_base::message::point_request::has_requested_points;
 use byzantine_behavior::Feature;
 use byzantine_consensus::limits::{WINDOW, extended_frame_bytes, frame_bytes};
 use byzantine_consensus::{Authority, Keys, Members, Record, Sequence};
+use byzantine_gateway::{Front, GatewayParts};
+use byzantine_peers::{BodyLinks, BodyStore, Neighbourhood, PeerEvents, Peers, guest_id};
 use byzantine_proof::{Chain, Configuration, Membership, ReplicaId};
+use byzantine_relay::RelayClient;
+use byzantine_store::configurations::Configurations;
+use byzantine_store::directory;
+use byzantine_store::evidence::EvidenceStore;
+use byzantine_store::journal::JournalLog;
+use byzantine_store::keystore::Keystore;
+use byzantine_store::void_approval::VoidApproval;
+use byzantine_submission::reads::{ReadPort, Reader};
+use byzantine_submission::{Driver, Submission};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinSet;
 
@@ -20,23 +35,7 @@ use super::vote_recovery::Memory;
 use super::voting::Voting;
 use super::{Foundation, Shared};
 use crate::admin::{Admin, ConfiguredAdmin, Excerpts, HeldDataReporter, LedgerReporter, Reporter};
-use crate::config::Behavior;
-use crate::config::limits::buffered_bytes;
-use crate::driver::{
-    self, Adoption, DriverParts, Inbox, Inheritance, JournalLog, Proposal, WorldParts,
-};
-use crate::error::SidecarError;
-use crate::gateway::{Front, GatewayParts};
-use crate::message::point_request::has_requested_points;
-use crate::peers::{BodyLinks, BodyStore, Neighbourhood, PeerEvents, Peers, guest_id};
-use crate::relay::RelayClient;
-use crate::storage::configurations::Configurations;
-use crate::storage::directory;
-use crate::storage::evidence::EvidenceStore;
-use crate::storage::keystore::Keystore;
-use crate::storage::void_approval::VoidApproval;
-use crate::submission::reads::{ReadPort, Reader};
-use crate::submission::{Driver, Submission};
+use crate::driver::{self, Adoption, DriverParts, Inbox, Inheritance, Proposal, WorldParts};
 
 /// How long a state transfer may take to notice that its driver has ended.
 const TRANSFER_STOP: Duration = Duration::from_secs(5);

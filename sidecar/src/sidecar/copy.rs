@@ -10,14 +10,14 @@ use std::thread;
 use std::time::Duration;
 
 use byzantine_proof::Digest;
+use byzantine_store::directory_snapshots::copy::{
+    CopyError, Remote, Replacement, Seed, Source, Token, check_replaceable, serve,
+};
+use byzantine_store::versions;
 use clap::{Args, Parser};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::tool::{exit_code, subcommand};
-use crate::storage::directory_snapshots::copy::{
-    CopyError, Remote, Replacement, Seed, Source, Token, check_replaceable, serve,
-};
-use crate::storage::versions;
 
 /// The pause before the sources are looked up again.
 const RETRY: Duration = Duration::from_secs(1);

@@ -3,15 +3,15 @@
 //! Fingerprints of different releases are compared with each other, so the value of a part must
 //! never change for the same input.
 
+use byzantine_base::config::Behavior;
+use byzantine_base::error::SidecarError;
+use byzantine_base::telemetry::status::Fingerprint;
 use byzantine_config::{Config, Connections};
 use byzantine_determinism::Secret;
 use byzantine_proof::Digest;
-
-use crate::config::Behavior;
-use crate::error::SidecarError;
-use crate::storage::restart_record;
-use crate::storage::version_settings::{seal_of, secret_fingerprint};
-use crate::telemetry::status::Fingerprint;
+use byzantine_store::behavior_record;
+use byzantine_store::restart_record;
+use byzantine_store::version_settings::{seal_of, secret_fingerprint};
 
 /// Hexadecimal digits of each digest. They detect mistakes, and authenticate nothing.
 const DIGITS: usize = 16;
@@ -25,7 +25,7 @@ pub(super) fn configured(config: &Config) -> Result<Fingerprint, SidecarError> {
     let seal = seal_of(config, &secret).to_string();
     let mut config = config.clone();
     config.directory = restart_record::settings(&config)?;
-    let mut parts = of(&config, Behavior::of(&config)?, &secret);
+    let mut parts = of(&config, behavior_record::of(&config)?, &secret);
     parts.insert("seal".to_owned(), seal);
     // The operator turns readers on only if all sidecars report this part.
     let readers = config

@@ -10,15 +10,15 @@ use std::process::Command;
 use std::time::Duration;
 use std::{env, io};
 
+use byzantine_base::error::{LedgerError, SidecarError};
+use byzantine_base::runtime::interposer::Interposer;
+use byzantine_base::runtime::listeners::{addresses, bind};
 use byzantine_config::Config;
+use byzantine_store::disk_space::{DiskMonitor, FreeSpace, RETRY_INTERVAL, Space, is_full};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use crate::admin::serve_unready;
-use crate::error::{LedgerError, SidecarError};
-use crate::runtime::interposer::Interposer;
-use crate::runtime::listeners::{addresses, bind};
-use crate::storage::disk_space::{DiskMonitor, FreeSpace, RETRY_INTERVAL, Space, is_full};
 
 /// The pause before the process replaces itself.
 const RESTART_DELAY: Duration = Duration::from_secs(1);

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use byzantine_config::{Config, History};
 use byzantine_consensus::Sequence;
 use byzantine_proof::Chain;
+use byzantine_store::disk_space::Space;
+use byzantine_store::ledger::{Ledger, LedgerError};
+use byzantine_store::ledger_archive::Archiver;
 
 use super::Stores;
-use crate::storage::disk_space::Space;
-use crate::storage::ledger::{Ledger, LedgerError};
-use crate::storage::ledger_archive::Archiver;
 
 /// Between two lines about the progress of pruning.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);

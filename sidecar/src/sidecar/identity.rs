@@ -1,11 +1,10 @@
 //! Whether a replica's keys make it a member of a configuration, or a guest.
 
+use byzantine_base::error::SidecarError;
 use byzantine_config::Config;
 use byzantine_proof::{Chain, Configuration, Member, ReplicaId};
-
-use crate::error::SidecarError;
-use crate::storage::directory::VOTE_MARK;
-use crate::storage::keystore::Keystore;
+use byzantine_store::directory::VOTE_MARK;
+use byzantine_store::keystore::Keystore;
 
 /// The keys for the newest configuration, and whether it lists them. Rotated keys replace the old.
 pub(super) fn keys_for(config: &Config, chain: &Chain) -> Result<(Keystore, bool), SidecarError> {

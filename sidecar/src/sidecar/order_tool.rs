@@ -7,11 +7,11 @@ use std::process::ExitCode;
 use byzantine_config::{CommandResult, Config};
 use byzantine_proof::Digest;
 use byzantine_recovery::Position;
+use byzantine_store::point_orders::{FilesApproval, FilesRequest, PauseRequest, SnapshotRequest};
+use byzantine_store::void_approval::VoidApproval;
 use clap::{Args, Parser};
 
 use super::tool::exit_code;
-use crate::storage::point_orders::{FilesApproval, FilesRequest, PauseRequest, SnapshotRequest};
-use crate::storage::void_approval::VoidApproval;
 
 #[derive(Debug, Parser)]
 #[command(name = "byzantine-sidecar")]

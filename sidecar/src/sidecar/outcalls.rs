@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
+use byzantine_base::message::outcall::OutcallRequest;
+use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_consensus::Permit;
+use byzantine_relay::{RelayClient, Unrecorded};
 use byzantine_status::OutcallOutcome;
-
-use crate::message::outcall::OutcallRequest;
-use crate::relay::{RelayClient, Unrecorded};
-use crate::runtime::tasks::run_blocking;
-use crate::storage::blobs::BlobStore;
-use crate::submission::outcalls::OutcallExchange;
+use byzantine_store::blobs::BlobStore;
+use byzantine_submission::outcalls::OutcallExchange;
 
 /// A member of one configuration.
 pub(super) struct OutcallVoter {

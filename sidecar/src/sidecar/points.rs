@@ -9,24 +9,22 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_base::config::limits::VOTE_LIFETIME_MS;
+use byzantine_base::message::point_request::{self, Signed};
+use byzantine_base::runtime::tasks::run_blocking;
+use byzantine_executor::AcknowledgedWrites;
 use byzantine_proof::{ReplicaId, SecretKey};
 use byzantine_recovery::RestartPlace;
 use byzantine_recovery::directory::{Condition, Duty, Event, Report, View};
+use byzantine_store::conduct::SharedConduct;
+use byzantine_store::directory_snapshots::{DirectorySnapshots, Kept, Peers, PointReport};
+use byzantine_store::ledger::Ledger;
+use byzantine_store::point_orders::{FilesApproval, FilesRequest, PauseRequest, SnapshotRequest};
+use byzantine_submission::{AppHealth, Driver};
+pub(super) use last_point::LastPointTaker;
+use report::Reporter;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-
-use crate::config::limits::VOTE_LIFETIME_MS;
-use crate::executor::AcknowledgedWrites;
-use crate::message::point_request::{self, Signed};
-use crate::runtime::tasks::run_blocking;
-use crate::storage::conduct::SharedConduct;
-use crate::storage::directory_snapshots::{DirectorySnapshots, Kept, Peers, PointReport};
-use crate::storage::ledger::Ledger;
-use crate::storage::point_orders::{FilesApproval, FilesRequest, PauseRequest, SnapshotRequest};
-use crate::submission::{AppHealth, Driver};
-use report::Reporter;
-
-pub(super) use last_point::LastPointTaker;
 
 /// Between two looks at the administrator's files.
 const PERIOD: Duration = Duration::from_millis(250);

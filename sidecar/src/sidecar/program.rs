@@ -4,21 +4,20 @@ use std::fmt::Display;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use byzantine_base::error::SidecarError;
+use byzantine_base::runtime::interposer::Interposer;
+use byzantine_base::runtime::shutdown::Signals;
+use byzantine_base::telemetry::logging;
 use byzantine_config::Config;
+use byzantine_store::inputs_record;
 use clap::Parser;
-
-use super::tool::exit_code;
-use crate::error::SidecarError;
-use crate::runtime::interposer::Interposer;
-use crate::runtime::shutdown::Signals;
-use crate::sidecar;
-use crate::storage::inputs_record;
-use crate::telemetry::logging;
 
 pub use super::backups::run_backup_tool;
 pub use super::order_tool::run_order_tool;
 pub use super::recover_tool::run_recover_tool;
+use super::tool::exit_code;
 pub use super::volume_tool::run_volume_tool;
+use crate::sidecar;
 
 /// One replica of a Byzantine service: gateway, agreement, ledger.
 #[derive(Debug, Parser)]

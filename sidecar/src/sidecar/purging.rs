@@ -9,17 +9,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fs, io};
 
+use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_config::Config;
 use byzantine_proof::{Chain, Digest};
 use byzantine_status::PurgeStatus;
+use byzantine_store::disk_space::Space;
+use byzantine_store::leftovers;
+use byzantine_store::purge::Purge;
+use byzantine_submission::AppHealth;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::{Foundation, Stores};
-use crate::runtime::tasks::run_blocking;
-use crate::storage::disk_space::Space;
-use crate::storage::leftovers;
-use crate::storage::purge::Purge;
-use crate::submission::AppHealth;
 use crate::transfer::HorizonCommand;
 
 /// In the data directory: the label of the last purge that was completed there. With it, the purge

@@ -5,12 +5,12 @@ use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use byzantine_maintenance::recover::Pod;
 use byzantine_proof::Digest;
+use byzantine_store::archive;
 use clap::{Parser, Subcommand};
 
 use super::tool::{exit_code, subcommand};
-use crate::recover::Pod;
-use crate::storage::archive;
 
 /// Recover one replica onto a new volume.
 #[derive(Debug, Parser)]

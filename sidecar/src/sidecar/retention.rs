@@ -3,19 +3,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_base::config::StateKind;
 use byzantine_behavior::Feature;
 use byzantine_config::{Config, History};
 use byzantine_consensus::Sequence;
 use byzantine_proof::Configuration;
 use byzantine_recovery::Origin;
+use byzantine_store::snapshots::SnapshotError;
+use byzantine_submission::AppHealth;
 use tokio::sync::{mpsc, watch};
 
 use super::Stores;
 use super::configuration::Seat;
-use crate::config::StateKind;
 use crate::driver::{Replays, Retained};
-use crate::storage::snapshots::SnapshotError;
-use crate::submission::AppHealth;
 use crate::transfer::{Command, Delivered, Transfer, TransferParts};
 
 impl Stores {

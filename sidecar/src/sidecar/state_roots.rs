@@ -8,9 +8,8 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use byzantine_base::error::SidecarError;
 use byzantine_config::Config;
-
-use crate::error::SidecarError;
 
 pub(super) fn create(config: &Config) -> Result<(), SidecarError> {
     let (Some(directory), Some(_)) = (&config.directory, &config.launcher) else {

@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_base::message::rules::HttpRules;
+use byzantine_base::runtime::interposer::Isolation;
+use byzantine_base::runtime::tasks::run_blocking;
+use byzantine_base::telemetry::status::SuccessorStatus;
 use byzantine_config::{Config, Operation};
+use byzantine_peers::fetch_proofs;
 use byzantine_proof::{Chain, Change, Configuration, ReplicaId};
+use byzantine_store::configurations::Configurations;
+use byzantine_store::keystore::Keystore;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::identity::address_of;
 use crate::driver::{Proposal, Snapshot, Successor};
-use crate::message::rules::HttpRules;
-use crate::peers::fetch_proofs;
-use crate::runtime::interposer::Isolation;
-use crate::runtime::tasks::run_blocking;
-use crate::storage::configurations::Configurations;
-use crate::storage::keystore::Keystore;
-use crate::telemetry::status::SuccessorStatus;
 
 /// Between two looks at the files, and at the links.
 const INTERVAL: Duration = Duration::from_millis(250);

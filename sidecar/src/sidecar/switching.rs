@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use byzantine_executor::Switching;
+use byzantine_executor::switch_role::{Arbiter, ArbiterParts, Roles};
 use byzantine_proof::Configuration;
 use byzantine_recovery::dissent;
+use byzantine_store::version_settings::VersionSettings;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use super::{Foundation, Shared};
 use crate::driver::Proposal;
-use crate::executor::Switching;
-use crate::storage::version_settings::VersionSettings;
-use crate::switch::{Arbiter, ArbiterParts, Roles};
 
 impl Foundation {
     /// Returns the executor's part, and the tasks that run until they are dropped.

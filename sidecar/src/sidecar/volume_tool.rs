@@ -6,12 +6,12 @@ use std::io::{self, BufWriter, Read as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use byzantine_store::archive;
 use clap::Parser;
 use nix::sys::signal::{SigSet, Signal};
 
 use super::kubectl_exec;
 use super::tool::{exit_code, subcommand};
-use crate::storage::archive;
 
 /// Copy the volume of a stopped replica.
 #[derive(Debug, Parser)]

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_base::telemetry::integer;
+use byzantine_store::app_volume::AppVolume;
+
 use super::Stores;
-use crate::storage::app_volume::AppVolume;
-use crate::telemetry::integer;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 

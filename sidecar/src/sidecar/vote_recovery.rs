@@ -11,16 +11,15 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use byzantine_base::error::SidecarError;
+use byzantine_base::telemetry::status::ObservationKind;
+use byzantine_base::telemetry::{Sighting, Telemetry};
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{Abstention, Record, Sequence, View};
 use byzantine_proof::ReplicaId;
-
-use crate::driver::{JournalLog, Opening};
-use crate::error::SidecarError;
-use crate::storage::blobs::BlobStore;
-use crate::storage::ledger::Ledger;
-use crate::telemetry::status::ObservationKind;
-use crate::telemetry::{Sighting, Telemetry};
+use byzantine_store::blobs::BlobStore;
+use byzantine_store::journal::{JournalLog, Opening};
+use byzantine_store::ledger::Ledger;
 
 /// Where a replica's memory lies.
 pub(crate) struct Memory {

@@ -4,15 +4,14 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use byzantine_base::config::limits::VOTE_LIFETIME_MS;
+use byzantine_base::message::void_vote::{Ground, VoidVote};
 use byzantine_proof::{ReplicaId, SecretKey};
 use byzantine_recovery::{Position, Voter};
+use byzantine_store::void_approval::VoidApproval;
+use byzantine_submission::voids::VoidView;
+use byzantine_submission::{AppHealth, Driver};
 use tokio::sync::watch;
-
-use crate::config::limits::VOTE_LIFETIME_MS;
-use crate::message::void_vote::{Ground, VoidVote};
-use crate::storage::void_approval::VoidApproval;
-use crate::submission::voids::VoidView;
-use crate::submission::{AppHealth, Driver};
 
 /// Between two looks for a reason to vote.
 const PERIOD: Duration = Duration::from_millis(250);

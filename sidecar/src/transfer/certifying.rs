@@ -4,14 +4,14 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_base::runtime::backoff::Backoff;
+use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_consensus::Sequence;
 use byzantine_recovery::Trust;
 use byzantine_recovery::differences::Event;
+use byzantine_store::snapshots::Manifest;
 
 use super::{Ended, Transfer};
-use crate::runtime::backoff::Backoff;
-use crate::runtime::tasks::run_blocking;
-use crate::storage::snapshots::Manifest;
 
 /// The pause between two requests for offers doubles: some apps' snapshots are never equal.
 const FIRST_PAUSE: Duration = Duration::from_millis(200);

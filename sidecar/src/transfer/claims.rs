@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use byzantine_proof::{Digest, ReplicaId};
 use byzantine_recovery::differences::{Claim, Event};
+use byzantine_store::snapshots::Manifest;
+use byzantine_submission::AppHealth;
 use tokio::sync::watch;
 
 use super::{Ended, HorizonCommand, Transfer};
-use crate::storage::snapshots::Manifest;
-use crate::submission::AppHealth;
 
 /// No other state transfer message begins with this byte.
 const PREFIX: u8 = 252;

@@ -18,9 +18,8 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use byzantine_proof::{Digest, Membership, ReplicaId};
 use byzantine_recovery::RestartPlace;
-
-use crate::storage::directory_snapshots::{DirectorySnapshots, Offer, Summary};
-use crate::storage::snapshots::{SnapshotError, Snapshots};
+use byzantine_store::directory_snapshots::{DirectorySnapshots, Offer, Summary};
+use byzantine_store::snapshots::{SnapshotError, Snapshots};
 use comparison::Comparisons;
 use fetch::{Fetch, Purpose};
 use reports::Reports;

@@ -2,13 +2,13 @@
 
 use std::time::{Duration, Instant};
 
+use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, ReplicaId};
 use byzantine_recovery::Downloader;
+use byzantine_store::snapshots::{Manifest, Part};
 
 use super::{Ended, MAX_OFFERS, Message, Transfer};
-use crate::runtime::tasks::run_blocking;
-use crate::storage::snapshots::{Manifest, Part};
 
 /// Between two questions for offers.
 const ASK_INTERVAL: Duration = Duration::from_secs(1);

@@ -7,10 +7,10 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use byzantine_consensus::{CheckpointCertificate, LedgerState};
 use byzantine_proof::ReplicaId;
+use byzantine_store::ledger::{LedgerError, LedgerRewrite, OldHashes, ReplacedFile};
 use tokio::sync::{mpsc, oneshot};
 
 use super::{Ended, QUEUE, Transfer};
-use crate::storage::ledger::{LedgerError, LedgerRewrite, OldHashes, ReplacedFile};
 
 /// No other state transfer message begins with this byte.
 const PREFIX: u8 = 254;

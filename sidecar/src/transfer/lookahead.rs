@@ -7,13 +7,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
+use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_consensus::{Entries, Follower, Sequence, Settled};
 use byzantine_proof::{Digest, ReplicaId, ResponseLeaf};
+use byzantine_store::snapshots::Manifest;
 
 use super::following::ASK_TIMEOUT;
 use super::{Ended, Message, TICK, Transfer};
-use crate::runtime::tasks::run_blocking;
-use crate::storage::snapshots::Manifest;
 
 /// So many sequences are remembered although no peer offers their snapshot; one may do so soon.
 const RECENT: u64 = 4096;

@@ -4,9 +4,9 @@ use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
 use byzantine_consensus::{Entries, Sequence};
 use byzantine_proof::Digest;
+use byzantine_store::snapshots::Manifest;
 
 use super::DirectoryMessage;
-use crate::storage::snapshots::Manifest;
 
 /// The most snapshots that one replica offers.
 pub(crate) const MAX_OFFERS: usize = 4;

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use byzantine_base::config::limits::FETCHED_HASHES;
+use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_proof::ReplicaId;
+use byzantine_store::ledger::OldHashes;
 use tokio::sync::oneshot;
 
 use super::following::ASK_TIMEOUT;
 use super::horizon::HorizonMessage;
 use super::{Ended, HorizonCommand, TICK, Transfer};
-use crate::config::limits::FETCHED_HASHES;
-use crate::runtime::tasks::run_blocking;
-use crate::storage::ledger::OldHashes;
 
 /// How far the fetching has come.
 #[derive(Default)]

@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use byzantine_proof::ReplicaId;
+use byzantine_store::directory_snapshots::{DirectorySnapshots, Peers, PointReport};
 use tokio::sync::watch;
 
 use super::{Ended, HorizonCommand, Transfer, TransferParts};
-use crate::storage::directory_snapshots::{DirectorySnapshots, Peers, PointReport};
 
 /// No other state transfer message begins with this byte.
 const PREFIX: u8 = 253;

@@ -9,10 +9,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use byzantine_base::config::Config;
+use byzantine_base::runtime::interposer::Honest;
 use byzantine_consensus::limits::ASK_AFTER;
 use byzantine_proof::ReplicaId;
 use byzantine_sidecar::sidecar::serve_until;
-use byzantine_sidecar::{Config, Honest};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde_json::json;

@@ -8,22 +8,22 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_base::config::Behavior;
+use byzantine_base::config::{App as AppConfig, AppState, ReplayCheck, StateKind};
+use byzantine_base::message::response::Responder;
+use byzantine_base::runtime::interposer::Honest;
 use byzantine_config::{Connections, ReadPaths};
 use byzantine_consensus::{
     Body, Execution, ExecutionItem, Judgement, Outcome, Place, Request, Sequence, UnixMillis,
 };
+use byzantine_executor::determinism::Inputs;
+use byzantine_executor::{Executor, ExecutorParts};
 use byzantine_proof::{Digest, ResponseLeaf};
-use byzantine_sidecar::Behavior;
-use byzantine_sidecar::Honest;
-use byzantine_sidecar::config::{App as AppConfig, AppState, ReplayCheck, StateKind};
-use byzantine_sidecar::executor::determinism::Inputs;
-use byzantine_sidecar::executor::{Executor, ExecutorParts};
-use byzantine_sidecar::message::response::Responder;
-use byzantine_sidecar::storage::blobs::BlobStore;
-use byzantine_sidecar::storage::disk_space::DiskMonitor;
-use byzantine_sidecar::storage::ledger::LedgerError;
-use byzantine_sidecar::storage::snapshots::Snapshots;
-use byzantine_sidecar::submission::{AppHealth, ExecutorPort, History, OutcomeSender};
+use byzantine_store::blobs::BlobStore;
+use byzantine_store::disk_space::DiskMonitor;
+use byzantine_store::ledger::LedgerError;
+use byzantine_store::snapshots::Snapshots;
+use byzantine_submission::{AppHealth, ExecutorPort, History, OutcomeSender};
 use byzantine_test_support::{PATIENCE, eventually_async, free_address};
 use http::{Response, StatusCode};
 use http_body_util::{BodyExt as _, Full};

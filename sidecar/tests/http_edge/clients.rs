@@ -1,11 +1,11 @@
 //! What well-behaved clients get.
 
 use bytes::Bytes;
+use byzantine_base::config::ProofTransport;
 use byzantine_proof::{
     Client, Conditions, Freshness, IdempotencyKey, OwnRequest, ReceivedResponse, verify,
 };
-use byzantine_sidecar::config::ProofTransport;
-use byzantine_sidecar::submission::{NotAccepted, SubmitError};
+use byzantine_submission::{NotAccepted, SubmitError};
 use http::Request;
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::{http1, http2};

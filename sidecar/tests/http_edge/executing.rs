@@ -1,8 +1,8 @@
 //! What the app is sent, in which order, and what comes of it.
 
+use byzantine_base::config::Behavior;
+use byzantine_base::config::StateKind;
 use byzantine_consensus::Judgement;
-use byzantine_sidecar::Behavior;
-use byzantine_sidecar::config::StateKind;
 
 use crate::app::{Bench, Shared, item};
 

@@ -1,7 +1,7 @@
 //! Apps that crash, and what is known of their state afterwards.
 
+use byzantine_base::config::StateKind;
 use byzantine_consensus::Sequence;
-use byzantine_sidecar::config::StateKind;
 
 use crate::app::{Bench, Shared, until_stalled};
 
@@ -53,7 +53,7 @@ async fn a_call_lost_in_a_crash_runs_on_the_next_instance() {
 #[tokio::test]
 async fn a_response_lost_without_a_new_instance_invalidates_the_app() {
     let (bench, first) = (Bench::new(StateKind::Memory), Shared::default());
-    let mut bench = bench.of_version(byzantine_sidecar::Behavior::V1);
+    let mut bench = bench.of_version(byzantine_base::config::Behavior::V1);
     first.lock().unwrap().break_after = Some(2);
     let app = bench.start_app(&first).await;
     assert_eq!(
@@ -320,7 +320,7 @@ async fn a_stream_without_an_end_is_left_behind() {
 #[tokio::test]
 async fn a_call_that_breaks_the_app_costs_two_starts_of_it() {
     let (bench, first) = (Bench::new(StateKind::Memory), Shared::default());
-    let mut bench = bench.of_version(byzantine_sidecar::Behavior::V1);
+    let mut bench = bench.of_version(byzantine_base::config::Behavior::V1);
     let app = bench.start_app(&first).await;
     assert_eq!(bench.run(&["POST /break"]).await, ["lost"]);
     app.kill().await;

@@ -1,7 +1,7 @@
 //! Replayed responses are compared with the certified ones.
 
-use byzantine_sidecar::config::{ReplayCheck, StateKind};
-use byzantine_sidecar::telemetry::status::ReplayProgress;
+use byzantine_base::config::{ReplayCheck, StateKind};
+use byzantine_base::telemetry::status::ReplayProgress;
 
 use crate::app::{Bench, Shared};
 
@@ -147,7 +147,7 @@ async fn the_app_is_not_healthy_before_the_replay_has_finished() {
     slow.lock().unwrap().stall_at = Some(3);
     let _app = bench.start_app(&slow).await;
     let stalled = Some(ReplayProgress { done: 2, total: 3 });
-    let unready_up_to_there = |health: &byzantine_sidecar::submission::AppHealth| {
+    let unready_up_to_there = |health: &byzantine_submission::AppHealth| {
         assert!(!health.healthy);
         health.replay == stalled
     };

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex};
 
-use byzantine_sidecar::config::StateKind;
+use byzantine_base::config::StateKind;
 use byzantine_test_support::eventually_async;
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};

@@ -5,22 +5,22 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_base::config::ProofTransport;
+use byzantine_base::message::request::RequestRules;
+use byzantine_base::message::response::{AppBody, AppResponse, Place, Responder};
+use byzantine_base::runtime::interposer::Honest;
+use byzantine_base::telemetry::Telemetry;
 use byzantine_consensus::{Body, Request, Sequence, UnixMillis};
+use byzantine_gateway::{Gateway, GatewayParts};
 use byzantine_proof::tree::Frontier;
 use byzantine_proof::{
     Checkpoint, Cosignature, FieldBlock, FieldNames, Member, Membership, Policy, ReplicaId,
     ResponseLeaf, SecretKey, ServiceName, SignedCheckpoint, TlogProof,
 };
-use byzantine_sidecar::Honest;
-use byzantine_sidecar::config::ProofTransport;
-use byzantine_sidecar::gateway::{Gateway, GatewayParts};
-use byzantine_sidecar::message::request::RequestRules;
-use byzantine_sidecar::message::response::{AppBody, AppResponse, Place, Responder};
-use byzantine_sidecar::storage::blobs::BlobStore;
-use byzantine_sidecar::storage::disk_space::DiskMonitor;
-use byzantine_sidecar::storage::ledger::Ledger;
-use byzantine_sidecar::submission::{Driver, Proved, Submission, SubmitError};
-use byzantine_sidecar::telemetry::Telemetry;
+use byzantine_store::blobs::BlobStore;
+use byzantine_store::disk_space::DiskMonitor;
+use byzantine_store::ledger::Ledger;
+use byzantine_submission::{Driver, Proved, Submission, SubmitError};
 use byzantine_test_support::PATIENCE;
 use http::{HeaderMap, HeaderValue, StatusCode};
 use tempfile::TempDir;

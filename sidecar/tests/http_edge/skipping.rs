@@ -1,8 +1,8 @@
 //! A write that crashes one replica's app twice, while the other apps execute it.
 
+use byzantine_base::config::{ReplayCheck, StateKind};
 use byzantine_consensus::Sequence;
-use byzantine_sidecar::config::{ReplayCheck, StateKind};
-use byzantine_sidecar::submission::Diverged;
+use byzantine_submission::Diverged;
 
 use crate::app::{Bench, Process, Shared, until_stalled};
 
@@ -73,7 +73,7 @@ async fn a_divergence_of_an_earlier_instance_does_not_excuse_the_missing_write()
 #[tokio::test]
 async fn durable_data_without_a_write_that_is_then_certified_is_not_used() {
     let bench = Bench::checking(StateKind::Durable, ReplayCheck::Strict);
-    let mut bench = bench.of_version(byzantine_sidecar::Behavior::V1);
+    let mut bench = bench.of_version(byzantine_base::config::Behavior::V1);
     let state = Shared::default();
     let _app = bench.start_app(&state).await;
     let outcomes = bench.run_uncertified(&["POST /break", "POST /b"]).await;

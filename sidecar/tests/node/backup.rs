@@ -8,15 +8,15 @@ use std::sync::Arc;
 
 use byzantine_config::Config;
 use byzantine_consensus::{Sequence, UnixMillis};
-use byzantine_proof::{Configuration, ContentHasher, HttpSettings, Policy, ReplicaId};
-use byzantine_sidecar::backup::{
+use byzantine_maintenance::backup::{
     BackupError, Decryptor, Identities, Source, Unpacked, unpack, unpack_decrypted,
 };
-use byzantine_sidecar::storage::blobs::BlobStore;
-use byzantine_sidecar::storage::disk_space::DiskMonitor;
-use byzantine_sidecar::storage::ledger::{Dispensable, Ledger};
-use byzantine_sidecar::storage::snapshots::Snapshots;
+use byzantine_proof::{Configuration, ContentHasher, HttpSettings, Policy, ReplicaId};
 use byzantine_status::BackupRequest;
+use byzantine_store::blobs::BlobStore;
+use byzantine_store::disk_space::DiskMonitor;
+use byzantine_store::ledger::{Dispensable, Ledger};
+use byzantine_store::snapshots::Snapshots;
 use serde_json::json;
 
 use crate::ledger::Chain;

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use byzantine_sidecar::telemetry::status::{EnrolmentState, Status};
+use byzantine_base::telemetry::status::{EnrolmentState, Status};
 use serde_json::json;
 
 use crate::support::{Members, Sidecar, eventually, free_address, key_directory, page};

@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use byzantine_consensus::{Blob, CallTimes, Follower, LedgerState, Sequence, UnixMillis};
 use byzantine_proof::{Digest, HttpSettings, Tile};
-use byzantine_sidecar::storage::blobs::BlobStore;
-use byzantine_sidecar::storage::ledger::{Dispensable, Ledger, LedgerError};
-use byzantine_sidecar::storage::ledger_archive::{Archiver, LedgerArchive};
-use byzantine_sidecar::submission::History as _;
+use byzantine_store::blobs::BlobStore;
+use byzantine_store::ledger::{Dispensable, Ledger, LedgerError};
+use byzantine_store::ledger_archive::{Archiver, LedgerArchive};
+use byzantine_submission::History as _;
 
 use crate::ledger::{Chain, answer_to, request};
 

@@ -13,8 +13,8 @@ use byzantine_proof::{
     BatchLeaf, Checkpoint, Cosignature, Digest, FieldBlock, LeafKind, ReplicaId, RequestFields,
     ResponseLeaf, Tile,
 };
-use byzantine_sidecar::storage::ledger::{Dispensable, Ledger, LedgerError};
-use byzantine_sidecar::submission::{History as _, Proved};
+use byzantine_store::ledger::{Dispensable, Ledger, LedgerError};
+use byzantine_submission::{History as _, Proved};
 
 use crate::support::Members;
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use byzantine_base::runtime::interposer::{Isolation, Outgoing};
 use byzantine_consensus::{Ask, Frame, Sequence};
+use byzantine_peers::{Neighbourhood, PeerEvent, Peers};
 use byzantine_proof::{Chain, HttpSettings, ReplicaId, SecretKey};
-use byzantine_sidecar::peers::{Neighbourhood, PeerEvent, Peers};
-use byzantine_sidecar::runtime::interposer::{Isolation, Outgoing};
 use byzantine_test_support::PATIENCE;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;

@@ -1,7 +1,7 @@
 //! Names, types and labels of the metrics are an interface; `BYZANTINE_REWRITE=1` rewrites it.
 
-use byzantine_sidecar::telemetry::Telemetry;
-use byzantine_sidecar::telemetry::status::ScheduleStatus;
+use byzantine_base::telemetry::Telemetry;
+use byzantine_base::telemetry::status::ScheduleStatus;
 
 use crate::support::Members;
 

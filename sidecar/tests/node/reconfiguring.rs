@@ -3,12 +3,12 @@
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use byzantine_base::telemetry::status::{ConfigurationStatus, Status};
 use byzantine_proof::{
     Change, Configuration, Handover, Membership, Policy, Reconfiguration, ReplicaId, Seat, Switch,
 };
-use byzantine_sidecar::storage::configurations::Configurations;
-use byzantine_sidecar::storage::keystore::{Keystore, NEXT_KEYS};
-use byzantine_sidecar::telemetry::status::{ConfigurationStatus, Status};
+use byzantine_store::configurations::Configurations;
+use byzantine_store::keystore::{Keystore, NEXT_KEYS};
 
 use crate::service::{Replica, serving};
 use crate::support::{Sidecar, eventually, free_address, key_directory, page, page_with};
@@ -132,7 +132,7 @@ fn a_paused_service_refuses_requests_across_a_restart_until_the_pause_ends() {
 #[test]
 fn a_replica_that_has_lost_its_proofs_does_not_start() {
     let (directory, mut replicas) =
-        crate::service::serving_of_version(byzantine_sidecar::Behavior::V1);
+        crate::service::serving_of_version(byzantine_base::config::Behavior::V1);
     let format = directory.path().join("replica-0/data/FORMAT");
     let has_adopted = |it: &Replica| current(it).http().behavior == byzantine_behavior::LATEST;
     eventually("the adoption", || replicas.iter().all(has_adopted));

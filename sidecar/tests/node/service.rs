@@ -5,8 +5,9 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::thread;
 
+use byzantine_base::config::Behavior;
 use byzantine_proof::ReplicaId;
-use byzantine_sidecar::Behavior;
+use byzantine_store::behavior_record;
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -61,7 +62,7 @@ pub(crate) fn serving_of_version(behavior: Behavior) -> (TempDir, [Replica; 4]) 
     let directory = tempfile::tempdir().unwrap();
     Members::new(directory.path());
     crate::support::write_secret(directory.path());
-    behavior.write(directory.path()).unwrap();
+    behavior_record::write(behavior, directory.path()).unwrap();
     let peers = [(); 4].map(|()| free_address());
     let replicas = [0, 1, 2, 3].map(|id| Replica::start(directory.path(), id, &peers));
     let is_linked = |it: &Replica| {

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
+use byzantine_base::config::Behavior;
 use byzantine_determinism::{Outbound, OutboundPolicy};
 use byzantine_proof::{Membership, ReplicaId, SavedResponse, ServiceName};
-use byzantine_sidecar::Behavior;
-use byzantine_sidecar::storage::keystore::Keystore;
+use byzantine_store::behavior_record;
+use byzantine_store::keystore::Keystore;
 use byzantine_test_support::PATIENCE;
-
 pub(crate) use byzantine_test_support::{eventually, free_address};
 
 /// Four members whose keys lie under a directory.
@@ -38,7 +38,7 @@ impl Members {
 /// Writes the secret of a new service, and its behavior version.
 pub(crate) fn write_secret(directory: &Path) {
     std::fs::write(directory.join("secret"), "5".repeat(64)).unwrap();
-    Behavior::LATEST.write(directory).unwrap();
+    behavior_record::write(Behavior::LATEST, directory).unwrap();
 }
 
 /// A process that is killed when this is dropped.

@@ -3,7 +3,7 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
-use byzantine_sidecar::telemetry::status::Status;
+use byzantine_base::telemetry::status::Status;
 use nix::sys::stat::Mode;
 use serde_json::{Value, json};
 

@@ -6,13 +6,13 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
+use byzantine_base::telemetry::status::ObservationKind::{Silent, Slow, ViewChange};
 use byzantine_harness::comeback::{caught_up, ledgers_are_equal};
 use byzantine_harness::eventually::until;
 use byzantine_harness::pod::Pod;
 use byzantine_harness::programs::program;
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Launch, Service};
-use byzantine_sidecar::telemetry::status::ObservationKind::{Silent, Slow, ViewChange};
 
 /// Names the directory with the arm64 `byz` and `wallet`.
 const PROGRAMS: &str = "BYZANTINE_ARM64_PROGRAMS";

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_base::config::Behavior;
+use byzantine_base::config::Config;
 use byzantine_proof::{Chain, Checkpoint, ReplicaId, SignedNote};
-use byzantine_sidecar::storage::ledger::Ledger;
-use byzantine_sidecar::{Behavior, Config};
+use byzantine_store::ledger::Ledger;
 
 use crate::client::Refusal;
 use crate::eventually::eventually;

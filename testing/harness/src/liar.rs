@@ -4,12 +4,12 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_base::runtime::interposer::Isolation;
 use byzantine_consensus::{Frame, Keys, Members, Signed, Statement};
+use byzantine_peers::{Neighbourhood, PeerEvent, Peers};
 use byzantine_proof::{Cosignature, Digest, ReplicaId};
-use byzantine_sidecar::peers::{Neighbourhood, PeerEvent, Peers};
-use byzantine_sidecar::runtime::interposer::Isolation;
-use byzantine_sidecar::storage::configurations::Configurations;
-use byzantine_sidecar::storage::keystore::Keystore;
+use byzantine_store::configurations::Configurations;
+use byzantine_store::keystore::Keystore;
 use nix::sys::signal::{Signal, kill};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;

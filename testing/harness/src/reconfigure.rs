@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use byzantine_sidecar::Behavior;
-use byzantine_sidecar::telemetry::status::{AdoptionDelay, ConfigurationStatus};
+use byzantine_base::config::Behavior;
+use byzantine_base::telemetry::status::{AdoptionDelay, ConfigurationStatus};
 use tokio::process::Command;
 
 use crate::eventually::until;

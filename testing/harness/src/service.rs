@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_adversary::Fault;
+use byzantine_base::config::TEST_BEHAVIOR_VARIABLE;
+use byzantine_base::telemetry::status::{ObservationKind, Status, VoidStatus};
 use byzantine_proof::{Configuration, Membership, Policy};
-use byzantine_sidecar::config::TEST_BEHAVIOR_VARIABLE;
-use byzantine_sidecar::telemetry::status::{ObservationKind, Status, VoidStatus};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid};
 use tempfile::TempDir;

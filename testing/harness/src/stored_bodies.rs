@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use byzantine_consensus::Blob;
-use byzantine_sidecar::storage::blobs::PackedBodies;
+use byzantine_store::blobs::PackedBodies;
 
 /// The file with a body, and the body's offset in it. A file of its own counts once it is synced.
 pub fn place(blobs: &Path, body: &[u8]) -> Option<(PathBuf, u64)> {

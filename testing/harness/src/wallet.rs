@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_proof::ReplicaId;
-use byzantine_sidecar::storage::ledger::{Ledger, Sequence};
+use byzantine_store::ledger::{Ledger, Sequence};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 

@@ -59,23 +59,6 @@ impl Graph {
         }
         described
     }
-
-    /// Describes each use of a top-level module by one that comes later in `order`.
-    pub(crate) fn out_of_order(&self, order: &[&str]) -> Vec<String> {
-        let position = |module: &str| order.iter().position(|listed| *listed == module);
-        let top = self.levels.keys().filter(|name| name.len() == 1).flatten();
-        let unlisted = top.filter(|module| position(module).is_none());
-        let mut wrong: Vec<String> = unlisted
-            .map(|module| format!("{module} has no place in the order of modules"))
-            .collect();
-        for (user, uses) in &self.levels[&Segments::new()].1 {
-            let above = uses
-                .iter()
-                .filter(|(used, _)| position(used) < position(user));
-            wrong.extend(above.map(|(used, how)| format!("{user} is below {used}, but {how}")));
-        }
-        wrong
-    }
 }
 
 /// What `start` depends on, directly or not. It includes `start` only if that is on a cycle.
@@ -157,15 +140,5 @@ mod tests {
         let expected = "src: cycle among a, b, c\n  a -> b: src/lib.rs uses crate::b\n  \
                         b -> c: src/lib.rs uses crate::c\n  c -> a: src/lib.rs uses crate::a";
         assert_eq!(graph(&[("src/lib.rs", root)]).cycles(), [expected]);
-    }
-
-    #[test]
-    fn an_import_from_above_and_an_unlisted_module_are_reported() {
-        let graph = graph(&[("src/lib.rs", "mod a {} mod b { use crate::a; }")]);
-        assert_eq!(graph.out_of_order(&["b", "a"]), [""; 0]);
-        let wrong = "b is below a, but src/lib.rs uses crate::a";
-        assert_eq!(graph.out_of_order(&["a", "b"]), [wrong]);
-        let unlisted = "b has no place in the order of modules";
-        assert_eq!(graph.out_of_order(&["a"]), [unlisted]);
     }
 }

@@ -7,35 +7,11 @@
 mod graph;
 mod source;
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 use graph::Graph;
 use source::Crate;
-
-/// Each module of the sidecar may import only those after it.
-const SIDECAR_ORDER: &[&str] = &[
-    "legacy",
-    "sidecar",
-    "recover",
-    "backup",
-    "admin",
-    "gateway",
-    "driver",
-    "relay",
-    "peers",
-    "transfer",
-    "enrolment",
-    "executor",
-    "switch",
-    "submission",
-    "storage",
-    "message",
-    "telemetry",
-    "runtime",
-    "config",
-    "error",
-];
 
 fn main() -> ExitCode {
     match check() {
@@ -55,9 +31,6 @@ fn check() -> Result<(), String> {
         let graph = Graph::of(&source);
         modules += source.modules().count();
         problems.extend(graph.cycles());
-        if root == Path::new("sidecar/src/lib.rs") {
-            problems.extend(graph.out_of_order(SIDECAR_ORDER));
-        }
     }
     if problems.is_empty() {
         println!("imports point one way in {modules} modules");

@@ -70,7 +70,10 @@ fn libraries_are_staged_under_the_names_that_the_program_asks_for() {
 fn a_checkout_is_compiled_only_with_its_links_and_as_newer_than_any_earlier_build() {
     let scratch = Scratch::new("compile-programs").unwrap();
     let here = scratch.path();
-    let (source, page) = (here.join("main.rs"), here.join("sidecar/assets/index.html"));
+    let (source, page) = (
+        here.join("main.rs"),
+        here.join("crates/gateway/assets/index.html"),
+    );
     File::create(&source)
         .unwrap()
         .set_modified(UNIX_EPOCH)

@@ -6,6 +6,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_cli_base::files::spool::{Body, Spool, SpoolError};
 use http::Request;
 use http::response::Parts;
 use http_body_util::{BodyExt as _, Either};
@@ -13,7 +14,6 @@ use hyper::body::{Body as _, Frame, Incoming, SizeHint};
 
 use super::{HttpClient, TransportError, broken};
 use crate::client::pace::{Direction, Pace};
-use crate::files::spool::{Body, Spool, SpoolError};
 
 /// Why an exchange ended early.
 #[derive(Debug, thiserror::Error)]

@@ -3,6 +3,7 @@
 use std::io::BufReader;
 use std::path::Path;
 
+use byzantine_cli_base::files::spool::{Body, MAX_BODY_BYTES, Quota, Spool};
 use byzantine_proof::split_url;
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, FromArgMatches};
 use http::Method;
@@ -10,7 +11,6 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 
 use crate::client::input;
 use crate::error::CliError;
-use crate::files::spool::{Body, MAX_BODY_BYTES, Quota, Spool};
 
 pub(crate) const JSON: &str = "application/json";
 pub(crate) const FORM: &str = "application/x-www-form-urlencoded";

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files;
 use byzantine_evidence::{DoubleCertificate, Evidence, Fork, Trust};
 use byzantine_proof::{Chain, Digest, SignedNote};
 use clap::Args;
 
 use super::Audited;
 use crate::error::CliError;
-use crate::files;
 
 /// More than a checkpoint with sixteen signatures.
 const MAX_NOTE_BYTES: u64 = 16 * 1024;
@@ -159,7 +159,7 @@ fn read_checkpoint(path: &Path, trust: &Trust) -> Result<SignedNote, CliError> {
                its /.well-known/byzantine/checkpoint",
     };
     let bytes = files::read_start(path, MAX_NOTE_BYTES)?;
-    let note = SignedNote::parse(&crate::files::pasted::text(&bytes));
+    let note = SignedNote::parse(&byzantine_cli_base::files::pasted::text(&bytes));
     let note = note.map_err(|it| unusable(it.to_string()))?;
     let certified = trust.certifier(&note);
     certified.map_err(|it| unusable(it.to_string()))?;

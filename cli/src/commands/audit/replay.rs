@@ -20,26 +20,26 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use byzantine_consensus::Sequence;
-use byzantine_sidecar::config::StateKind;
-use byzantine_sidecar::storage::ledger_copy::LedgerCopy;
-use clap::Args;
-
-use crate::error::CliError;
-use crate::host::app::interruption::interruptible;
-use crate::host::app::opt_outs::OptOuts;
-use crate::host::app::outbound::OutboundOptions;
-use crate::host::project::ProjectArguments;
-use crate::host::scratch::Scratch;
-use crate::local::timing::TimingOption;
-use crate::output::OutputFormat;
 use apps::{Apps, Commands};
+use byzantine_base::config::StateKind;
+use byzantine_cli_base::output::OutputFormat;
+use byzantine_consensus::Sequence;
+use byzantine_host::app::interruption::interruptible;
+use byzantine_host::app::opt_outs::OptOuts;
+use byzantine_host::app::outbound::OutboundOptions;
+use byzantine_host::project::ProjectArguments;
+use byzantine_host::scratch::Scratch;
+use byzantine_store::ledger_copy::LedgerCopy;
+use clap::Args;
 use connections::VersionConnections;
 use outcome::{Cause, Stop};
 use progress::Progress;
 use report::Report;
 use rerun::Replays;
 use source::Source;
+
+use crate::error::CliError;
+use crate::local::timing::TimingOption;
 
 /// Arguments of `byz audit --replay`.
 #[derive(Debug, Args)]

@@ -4,15 +4,15 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use byzantine_cli_base::files::paths::ReplicaDirectory;
+use byzantine_cli_base::output::counted;
 use byzantine_consensus::{Certificate, Sequence};
 use byzantine_proof::tree::{leaf_hash, verify_consistency, verify_inclusion};
 use byzantine_proof::{Chain, Checkpoint, Membership, ReplicaId};
-use byzantine_sidecar::storage::ledger::{Kept, Ledger, LedgerError};
+use byzantine_store::ledger::{Kept, Ledger, LedgerError};
 use serde_json::{Value, json};
 
 use crate::error::{CliError, CommandError};
-use crate::files::paths::ReplicaDirectory;
-use crate::output::counted;
 
 /// Sequences read at a time.
 const STRIDE: usize = 256;
@@ -35,7 +35,7 @@ impl Audited {
         if !file.exists() {
             return Ok(None);
         }
-        byzantine_sidecar::storage::directory::check(&place.ledger())?;
+        byzantine_store::directory::check(&place.ledger())?;
         let id = ReplicaId(u8::try_from(replica).unwrap_or(u8::MAX));
         let ledger = match Ledger::open(&file, Arc::clone(membership), id) {
             Err(LedgerError::InUse { .. }) => {

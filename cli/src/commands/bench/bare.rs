@@ -2,17 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files::paths::ReplicaDirectory;
+use byzantine_cli_base::files::paths::SERVING_FILE;
+use byzantine_host::app::command::Template;
+use byzantine_host::app::instance::{Instance, free_port};
+use byzantine_host::app::launch::{AppLaunch, Variables, Workspace};
+use byzantine_host::app::opt_outs::OptOuts;
+use byzantine_host::app::upstream_ports;
+use byzantine_host::executable;
+use byzantine_host::project::{Base, ProjectArguments, ProjectCopy};
+use byzantine_host::scratch::Scratch;
+
 use crate::error::CliError;
-use crate::files::paths::ReplicaDirectory;
-use crate::files::paths::SERVING_FILE;
-use crate::host::app::command::Template;
-use crate::host::app::instance::{Instance, free_port};
-use crate::host::app::launch::{AppLaunch, Variables, Workspace};
-use crate::host::app::opt_outs::OptOuts;
-use crate::host::app::upstream_ports;
-use crate::host::executable;
-use crate::host::project::{Base, ProjectArguments, ProjectCopy};
-use crate::host::scratch::Scratch;
 use crate::local::versions::{Description, is_confined};
 
 /// A running app in a temporary directory. The fields are dropped in this order.

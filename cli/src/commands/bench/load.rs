@@ -101,7 +101,7 @@ impl Target {
             self.statuses.lock().await.count(answer.status());
             Ok(took)
         } else {
-            let body = crate::output::quoted(&String::from_utf8_lossy(answer.body()));
+            let body = byzantine_cli_base::output::quoted(&String::from_utf8_lossy(answer.body()));
             let why = format!("{} without a proof: {body}", answer.status());
             let next = if answer.status().is_client_error() {
                 "correct the request or its headers, as the response says"
@@ -115,7 +115,7 @@ impl Target {
 
 /// So that two runs of the measurement do not send the same `{i}` to one service.
 fn run_number() -> u64 {
-    crate::output::instant::now_ms() * 1000
+    byzantine_cli_base::output::instant::now_ms() * 1000
 }
 
 /// What many clients got.

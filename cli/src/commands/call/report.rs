@@ -5,15 +5,15 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use byzantine_cli_base::files::spool::{self, Body};
+use byzantine_cli_base::files::write_error;
+use byzantine_cli_base::output::{self, OutputFormat};
 use byzantine_proof::{IdempotencyKey, decode_header};
 use clap::Args;
 
 use crate::client::Certified;
 use crate::client::explanation;
 use crate::error::CliError;
-use crate::files::spool::{self, Body};
-use crate::files::write_error;
-use crate::output::{self, OutputFormat};
 
 /// curl's exit code for `--fail`.
 const HTTP_ERROR: u8 = 22;

@@ -1,7 +1,7 @@
 //! Compares the responses of two executions, as replicas would.
 
-use byzantine_sidecar::message::diff::{differ_only_in_order, differences};
-use byzantine_sidecar::relay::OutcallRequest;
+use byzantine_base::message::diff::{differ_only_in_order, differences};
+use byzantine_relay::OutcallRequest;
 
 use super::problem::{Kind, Problem};
 use super::response::Outcome;
@@ -79,10 +79,10 @@ fn outcall_difference([ours, theirs]: [&[OutcallRequest]; 2]) -> Option<String> 
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use byzantine_base::message::request::Hosts;
+    use byzantine_base::message::response::{AppBody, AppResponse};
     use byzantine_consensus::{Body, Place, Request, Sequence, UnixMillis};
-    use byzantine_sidecar::executor::SoloApp;
-    use byzantine_sidecar::message::request::Hosts;
-    use byzantine_sidecar::message::response::{AppBody, AppResponse};
+    use byzantine_executor::SoloApp;
     use http::{HeaderMap, StatusCode};
 
     use super::*;

@@ -2,15 +2,15 @@
 
 use std::path::{Path, PathBuf};
 
+use byzantine_host::app::launch::Variables;
+use byzantine_host::app::opt_outs::OptOuts;
+use byzantine_host::app::options::{ConnectionsOption, DeterminismOption, StateOption};
 use byzantine_resource::{Application, Connections, Determinism, Http, Outbound, StateType};
 use clap::ValueEnum as _;
 use serde_json::Value;
 
 use super::DoctorArguments;
 use crate::error::CliError;
-use crate::host::app::launch::Variables;
-use crate::host::app::opt_outs::OptOuts;
-use crate::host::app::options::{ConnectionsOption, DeterminismOption, StateOption};
 use crate::local::manifest;
 use crate::local::settings::get;
 

@@ -3,15 +3,15 @@
 
 use std::fmt;
 
+use byzantine_base::telemetry::status::Differs;
 use byzantine_determinism::Drift;
-use byzantine_sidecar::telemetry::status::Differs;
+use byzantine_host::app::options::StateOption;
 use byzantine_status::{ORDER_ADVICE, ORDER_SOURCE};
 use http::StatusCode;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::response::Outcome;
-use crate::host::app::options::StateOption;
 use crate::local::exchange::Exchange;
 use crate::service::outbound_advice::IF_BLOCKED;
 

@@ -10,6 +10,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use byzantine_cli_base::output::summary;
+use byzantine_host::app::options::StateOption;
 use byzantine_resource::Determinism;
 
 use super::checks::crash_safety::CrashSafety;
@@ -28,9 +30,7 @@ use super::run::rounds::Rounds;
 use super::run::settings::Settings;
 use super::steps::Observations;
 use super::warning::Warning;
-use crate::host::app::options::StateOption;
 use crate::local::exchange::Exchange;
-use crate::output::summary;
 use crate::service::outbound_advice::IF_BLOCKED;
 
 const SLOW_START: &str = "this was the app's first request: if it listens before it can serve, add \

@@ -3,12 +3,12 @@
 use std::fmt;
 use std::time::Duration;
 
+use byzantine_base::message::problem::Problem;
 use byzantine_consensus::Answer;
 use byzantine_determinism::Drift;
+use byzantine_executor::SoloFailure;
 use byzantine_proof::ResponseLeaf;
-use byzantine_sidecar::executor::SoloFailure;
-use byzantine_sidecar::message::problem::Problem;
-use byzantine_sidecar::relay::OutcallRequest;
+use byzantine_relay::OutcallRequest;
 use http::{HeaderMap, StatusCode};
 use serde_json::Value;
 

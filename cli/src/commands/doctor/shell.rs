@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::output::printable;
+use byzantine_cli_base::output::printable;
 
 /// Joins the words, and quotes those that need it.
 pub(super) fn line(words: &[String]) -> String {

@@ -11,7 +11,10 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_cli_base::output;
 use byzantine_determinism::Destination;
+use byzantine_host::app::options::StateOption;
+use byzantine_host::project::{Base, ProjectCopy};
 use byzantine_resource::Determinism;
 use byzantine_status::direct_calls;
 
@@ -35,10 +38,7 @@ use super::run::rounds::{Pace, Rounds};
 use super::run::settings::Settings;
 use super::run::trial;
 use crate::error::CliError;
-use crate::host::app::options::StateOption;
-use crate::host::project::{Base, ProjectCopy};
 use crate::local::exchange::Exchange;
-use crate::output;
 
 /// Everything that was observed.
 #[derive(Default)]

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use byzantine_determinism::Destination;
 use byzantine_determinism::{reader, workers};
+use byzantine_host::app::refusals::Refusal;
 use byzantine_status::FileCause;
 use byzantine_status::direct_calls;
 use serde::Serialize;
@@ -14,7 +15,6 @@ use super::checks::preloaded_library::Unreached;
 use super::checks::random_sources::Generator;
 use super::problem::{FINISH_FIRST, NO_TIMERS, Problem};
 use super::run::instance::Activity;
-use crate::host::app::refusals::Refusal;
 use crate::local::exchange::Exchange;
 use crate::service::outbound_advice::IF_ALLOWED;
 

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use byzantine_sidecar::backup::export::{Description, LastRequest, Offer, Request};
+use byzantine_cli_base::output;
+use byzantine_maintenance::backup::export::{Description, LastRequest, Offer, Request};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, timeout_at};
@@ -11,7 +12,6 @@ use tokio::time::{Instant, timeout_at};
 use super::sources::{Source, Sources};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::output;
 use crate::service::backup_socket::Failure;
 
 /// How long replicas may take to describe their files.

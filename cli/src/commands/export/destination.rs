@@ -12,11 +12,11 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 
-use byzantine_sidecar::storage::directory_snapshots::{Listing, Node};
+use byzantine_cli_base::files::{self, write_error};
+use byzantine_cli_base::output::foreign::line;
+use byzantine_store::directory_snapshots::{Listing, Node};
 
 use crate::error::CliError;
-use crate::files::{self, write_error};
-use crate::output::foreign::line;
 
 const OWNER_ALL: u32 = 0o700;
 
@@ -193,7 +193,7 @@ impl Drop for Destination<'_> {
             .iter()
             .rev()
             .try_for_each(|it| files::remove_all(it));
-        removed.unwrap_or_else(crate::output::warn);
+        removed.unwrap_or_else(byzantine_cli_base::output::warn);
         if self.is_new {
             let _ = fs::remove_dir(self.directory);
         }
@@ -245,7 +245,7 @@ fn settle(path: &Path, node: &Node, has_times: bool) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use byzantine_proof::Digest;
-    use byzantine_sidecar::storage::directory_snapshots::{Content, FileTime, Tree};
+    use byzantine_store::directory_snapshots::{Content, FileTime, Tree};
 
     use super::*;
 

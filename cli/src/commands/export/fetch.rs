@@ -4,13 +4,13 @@ use std::cell::Cell;
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use byzantine_cli_base::output;
+use byzantine_maintenance::backup::export::Request;
 use byzantine_proof::Digest;
-use byzantine_sidecar::backup::export::Request;
 
 use super::sources::Source;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::output;
 use crate::service::backup_socket::Failure;
 
 /// A replica that completes no chunk in this time is not asked again.

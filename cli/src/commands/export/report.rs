@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use byzantine_sidecar::storage::directory_snapshots::{Listing, Node};
+use byzantine_cli_base::output::foreign::line;
+use byzantine_cli_base::output::{self, OutputFormat, counted};
+use byzantine_store::directory_snapshots::{Listing, Node};
 use serde::Serialize;
 
 use super::agreement::{Agreement, named};
 use super::sources::Sources;
-use crate::output::foreign::line;
-use crate::output::{self, OutputFormat, counted};
 
 /// The last millisecond of the year 9999, after which a time cannot be shown.
 const LATEST_MS: u64 = 253_402_300_799_999;

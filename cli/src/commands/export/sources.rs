@@ -5,20 +5,20 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use byzantine_base::error::SidecarError;
+use byzantine_cli_base::files::paths::ReplicaDirectory;
+use byzantine_cli_base::output;
 use byzantine_config::{Config, StateKind};
+use byzantine_host::project::Base;
+use byzantine_host::scratch::Scratch;
+use byzantine_maintenance::backup::export::{Exporter, Request};
 use byzantine_proof::{Chain, Configuration, HttpSettings, Membership, Policy};
-use byzantine_sidecar::SidecarError;
-use byzantine_sidecar::backup::export::{Exporter, Request};
-use byzantine_sidecar::storage::configurations::Configurations;
+use byzantine_store::configurations::Configurations;
 
 use crate::error::CliError;
-use crate::files::paths::ReplicaDirectory;
-use crate::host::project::Base;
-use crate::host::scratch::Scratch;
 use crate::kubernetes::kubectl::resource::pods;
 use crate::kubernetes::kubectl::{Kubectl, RESOURCE, failure};
 use crate::local::{configurations, unpacking};
-use crate::output;
 use crate::service::backup_socket::{Failure, Place, Replica, Sink};
 use crate::service::data::{self, ServiceRecord};
 use crate::service::error::ServiceError;
@@ -117,7 +117,7 @@ impl Sources {
     }
 
     fn of_sidecar(config: Config) -> Result<Self, CliError> {
-        let first = Membership::parse(&crate::files::read_text(&config.membership)?);
+        let first = Membership::parse(&byzantine_cli_base::files::read_text(&config.membership)?);
         let first = first.map_err(|source| ServiceError::Membership { source })?;
         let faults = chain_in(&config.keys, first)?.current().membership().f();
         let is_directory = config.app.state.kind == StateKind::Directory;

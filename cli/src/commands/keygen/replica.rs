@@ -3,15 +3,15 @@
 use std::path::Path;
 use std::process::ExitCode;
 
+use byzantine_cli_base::files;
+use byzantine_cli_base::output::{self, OutputFormat};
 use byzantine_proof::ReplicaId;
-use byzantine_sidecar::storage::keystore::{Keystore, NEXT_KEYS};
+use byzantine_store::keystore::{Keystore, NEXT_KEYS};
 use serde_json::json;
 
 use super::KeygenArguments;
 use crate::error::CliError;
-use crate::files;
 use crate::local::replica_keys::next_keys;
-use crate::output::{self, OutputFormat};
 use crate::service::projects;
 
 pub(super) fn of_replica(arguments: &KeygenArguments, given: &Path) -> Result<ExitCode, CliError> {

@@ -4,12 +4,12 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use byzantine_cli_base::files::{self, read_error, write_error};
+use byzantine_cli_base::output;
 use tempfile::NamedTempFile;
 
 use super::replicas::Service;
 use crate::error::CliError;
-use crate::files::{self, read_error, write_error};
-use crate::output;
 
 /// Begins the name of a file that is being written.
 const PART: &str = ".byz-backup-";

@@ -1,5 +1,6 @@
 //! The replicas that can be asked for a backup: one sidecar, those of `byz run`, or a service's pods.
 
+use byzantine_cli_base::output;
 use byzantine_proof::Digest;
 use byzantine_status::BackupRequest;
 use clap::Args;
@@ -9,7 +10,6 @@ use crate::error::CliError;
 use crate::kubernetes::kubectl::resource::pods;
 use crate::kubernetes::kubectl::{RESOURCE, SERVICE_LABEL, failure, items};
 use crate::kubernetes::volumes::replica_setup::{REPLICA_SETUP_FILE, ReplicaSetup};
-use crate::output;
 use crate::service::backup_socket::{Place, Replica};
 #[cfg(target_os = "linux")]
 use crate::service::error::ServiceError;
@@ -107,7 +107,8 @@ impl ReplicaArguments {
 
     #[cfg(target_os = "linux")]
     fn on_this_machine(&self) -> Result<Service, CliError> {
-        use crate::files::paths::{LAST_RUN_FILE, ReplicaDirectory, SERVICE_FILE};
+        use byzantine_cli_base::files::paths::{LAST_RUN_FILE, ReplicaDirectory, SERVICE_FILE};
+
         use crate::service::data::{self, ServiceRecord};
 
         let mut request = BackupRequest::default();
@@ -116,7 +117,7 @@ impl ReplicaArguments {
             place: Place::Data(data),
         };
         let (first, replicas) = if let Some(config) = self.service.local.sidecar()? {
-            let text = crate::files::read_text(&config.membership)?;
+            let text = byzantine_cli_base::files::read_text(&config.membership)?;
             let members = byzantine_proof::Membership::parse(&text);
             let members = members.map_err(|source| ServiceError::Membership { source })?;
             let replicas = vec![replica(config.replica.into(), config.data)];

@@ -2,12 +2,12 @@
 
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files;
+use byzantine_cli_base::files::FileError;
+use byzantine_cli_base::files::paths::ReplicaDirectory;
 use byzantine_proof::{Configuration, Digest, Epochs, MAX_MEMBERS, Policy, Reconfiguration};
 
 use crate::error::CliError;
-use crate::files;
-use crate::files::FileError;
-use crate::files::paths::ReplicaDirectory;
 use crate::kubernetes::kubectl::failure;
 use crate::service::membership;
 

@@ -6,6 +6,8 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_cli_base::files::pasted;
+use byzantine_cli_base::{files, output};
 use byzantine_proof::tree::{leaf_hash, prefix_root, verify_consistency};
 use byzantine_proof::{
     Checkpoint, Cosignature, Digest, Epochs, NoteSignature, PROOF_HEADER, Policy, Reconfiguration,
@@ -20,8 +22,6 @@ use crate::client::error::ClientError;
 use crate::client::http_client::{HttpClient, with_target};
 use crate::client::input::{self, parse_digest};
 use crate::error::CliError;
-use crate::files::pasted;
-use crate::{files, output};
 
 /// More than a checkpoint, a consistency proof, or the head of a saved response.
 const MAX_BYTES: usize = 1 << 20;

@@ -1,10 +1,10 @@
 //! The proxy refuses the same requests as a gateway, with the same problem types and statuses.
 
 use bytes::Bytes;
+use byzantine_base::message::problem::{Problem as GatewayProblem, ProblemKind as Kind};
+use byzantine_base::message::request::RequestRules;
+use byzantine_gateway::Pages;
 use byzantine_proof::FieldNames;
-use byzantine_sidecar::gateway::Pages;
-use byzantine_sidecar::message::problem::{Problem as GatewayProblem, ProblemKind as Kind};
-use byzantine_sidecar::message::request::RequestRules;
 use http::request::Parts;
 use http::{Request, Version};
 use serde_json::Value;

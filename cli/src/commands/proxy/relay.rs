@@ -1,5 +1,6 @@
 //! One request through the proxy.
 
+use byzantine_cli_base::files::spool::{Body, Quota};
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, Request, Response, StatusCode};
 use hyper::body::Incoming;
@@ -9,7 +10,6 @@ use super::problem::{Problem, UNSIGNABLE};
 use super::upload::Upload;
 use super::{admission, capacity, outgoing, unverified};
 use crate::client::{CallFailure, Certified, Client, Key, SignError};
-use crate::files::spool::{Body, Quota};
 
 pub(super) struct Relay {
     client: Client,

@@ -2,13 +2,13 @@
 //! itself, and all are marked: no field and no body of a gateway is passed on.
 
 use bytes::Bytes;
+use byzantine_cli_base::files::spool::Body;
 use byzantine_proof::IdempotencyKey;
 use http::{HeaderValue, Response, StatusCode};
 use serde_json::{Value, json};
 
 use super::problem::{Problem, UNSENT, UNVERIFIED};
 use crate::client::{CallFailure, Refusal};
-use crate::files::spool::Body;
 
 /// No app can send the last one, because `byzantine-*` headers are never certified.
 const HEADERS: [(&str, &str); 4] = [

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use byzantine_cli_base::files::spool::{Body, MAX_BODY_BYTES, Quota, Spool, SpoolError};
 use http::{HeaderMap, header};
 use http_body_util::BodyExt as _;
 use hyper::body::{Body as _, Incoming};
 
 use super::problem::{BODY_TOO_LARGE, MALFORMED_REQUEST, NO_SPACE, Problem, SLOW_REQUEST};
 use crate::client::pace::{Direction, Pace, STEP_BYTES};
-use crate::files::spool::{Body, MAX_BODY_BYTES, Quota, Spool, SpoolError};
 
 /// How long a body may go without progress, and how long a refused one is discarded.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);

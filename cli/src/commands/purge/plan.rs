@@ -48,7 +48,7 @@ pub(super) fn check(statuses: &Statuses, words: &str) -> Result<(), CliError> {
 /// Refuses what the settings of `byz run` rule out, and names its archive.
 pub(super) fn check_local(replicas: &Replicas) -> Result<Vec<String>, CliError> {
     let files = replicas.directory.iter().flat_map(|directory| {
-        let replica = |it| crate::files::paths::ReplicaDirectory::of(directory, it);
+        let replica = |it| byzantine_cli_base::files::paths::ReplicaDirectory::of(directory, it);
         replicas
             .numbers()
             .map(move |it| replica(it).configuration())

@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::time::Duration;
 
+use byzantine_cli_base::files;
+use byzantine_cli_base::output::instant::milliseconds;
 use byzantine_proof::{
     Change, Configuration, Handover, HttpSettings, Member, Membership, ReplicaId, Seat, Switch,
     is_version_label,
@@ -15,13 +17,11 @@ use clap::{Args, ValueEnum, value_parser};
 
 use super::IncompleteCopy;
 use crate::error::CliError;
-use crate::files;
 use crate::local::error::ReconfigurationError;
 use crate::local::manifest;
 use crate::local::reconfiguration::{
     Local, change_of_schedules, invalid_outcalls, next_membership, refusal, replica_id,
 };
-use crate::output::instant::milliseconds;
 use crate::service::data::Size;
 
 const MEMBERS: &str = "Members";
@@ -144,7 +144,7 @@ impl ChangeArguments {
     /// Checks that exactly one kind of change is given, and warns about surprising schedules.
     pub(super) fn check(&self) -> Result<(), CliError> {
         let warnings = self.schedules.iter().filter_map(Schedule::warning);
-        warnings.for_each(crate::output::warn);
+        warnings.for_each(byzantine_cli_base::output::warn);
         let members = self.changes_members() || !self.address.is_empty();
         let kinds = [
             members,

@@ -2,14 +2,14 @@
 
 use std::time::{Duration, Instant};
 
+use byzantine_base::telemetry::status::Status;
+use byzantine_cli_base::output;
 use byzantine_proof::Configuration;
-use byzantine_sidecar::telemetry::status::Status;
 
 use super::name;
 use super::target::Target;
 use crate::error::CliError;
 use crate::local::reconfiguration::{approvals, refusal};
-use crate::output;
 
 const PERIOD: Duration = Duration::from_millis(250);
 

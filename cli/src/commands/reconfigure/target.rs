@@ -3,15 +3,15 @@
 use std::path::Path;
 use std::time::Duration;
 
+use byzantine_base::telemetry::status::Status;
+use byzantine_cli_base::files;
 use byzantine_config::Config;
 use byzantine_proof::{Chain, Change, Configuration, ReplicaId};
-use byzantine_sidecar::storage::configurations::Configurations;
-use byzantine_sidecar::telemetry::status::Status;
+use byzantine_store::configurations::Configurations;
 
 use super::change::check_http;
 use crate::client::http_client::{HttpClient, parse_url};
 use crate::error::CliError;
-use crate::files;
 use crate::local::error::ReconfigurationError;
 use crate::local::reconfiguration::{
     Local, fetch_configuration, has_keys, may_have_ended, refusal, stored_chain,

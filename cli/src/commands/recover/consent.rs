@@ -1,10 +1,10 @@
 //! The user's consent to a recovery.
 
+use byzantine_cli_base::output::prompt;
 use clap::Args;
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::output::prompt;
 
 /// The options that give consent in advance.
 #[derive(Debug, Clone, Copy, Args)]

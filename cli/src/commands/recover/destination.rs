@@ -6,10 +6,11 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files::paths::SERVICE_FILE;
+use byzantine_cli_base::files::{self, write_error};
+
 use super::host::refusal;
 use crate::error::CliError;
-use crate::files::paths::SERVICE_FILE;
-use crate::files::{self, write_error};
 use crate::service::error::ServiceError;
 
 /// The subdirectory in which the backup is unpacked.

@@ -13,25 +13,26 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use adoption::{Adoption, Progress};
+use byzantine_cli_base::files::paths::ReplicaDirectory;
+use byzantine_cli_base::output;
+use byzantine_cli_base::output::prompt;
 use byzantine_proof::Digest;
 use byzantine_status::{KEPT_FILES_FILE, KeptFiles, Status};
+use byzantine_store::behavior_record;
+use choices::Choices;
 use clap::Args;
+use plan::{Choice, Plan, excused, named};
+use reach::Reach;
 
 use super::RecoverArguments;
 use super::consent::Consent;
 use crate::client::input::parse_digest;
 use crate::error::CliError;
-use crate::files::paths::ReplicaDirectory;
 use crate::kubernetes::kubectl::failure;
-use crate::output;
-use crate::output::prompt;
 use crate::service::activity;
 use crate::service::data::ServiceRecord;
 use crate::service::target::{Replicas, ServiceArguments, TargetArguments};
-use adoption::{Adoption, Progress};
-use choices::Choices;
-use plan::{Choice, Plan, excused, named};
-use reach::Reach;
 
 const PERIOD: Duration = Duration::from_millis(500);
 
@@ -127,8 +128,8 @@ fn of_stopped(
     let copies = replicas.numbers().filter_map(|it| read_kept(directory, it));
     let members = replicas.numbers().count();
     #[cfg(target_os = "linux")]
-    let behavior = byzantine_sidecar::Behavior::read(directory)?
-        .map_or(0, byzantine_sidecar::Behavior::number);
+    let behavior =
+        behavior_record::read(directory)?.map_or(0, byzantine_base::config::Behavior::number);
     #[cfg(not(target_os = "linux"))]
     let behavior = 0;
     let quorum = usize::midpoint(members, faults) + 1;

@@ -4,20 +4,20 @@ use std::net::{TcpStream, ToSocketAddrs as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use byzantine_base::error::SidecarError;
+use byzantine_cli_base::{files, output};
 use byzantine_config::{Config, StateKind};
-use byzantine_proof::{Chain, Digest, HttpSettings, Membership, ReplicaId};
-use byzantine_sidecar::SidecarError;
-use byzantine_sidecar::recover::{
+use byzantine_maintenance::recover::{
     self, MAX_REPORT_BYTES, Plan, RecoveryError, Report, Service, Site, Survivor,
 };
-use byzantine_sidecar::storage::configurations::Configurations;
+use byzantine_proof::{Chain, Digest, HttpSettings, Membership, ReplicaId};
+use byzantine_store::configurations::Configurations;
 use clap::{Args, Subcommand};
 
 use super::{print_next_steps, print_outcall_risk};
 use crate::client::input::parse_digest;
 use crate::error::{CliError, CommandError};
 use crate::service::membership;
-use crate::{files, output};
 
 /// For a connection to another member.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -30,7 +30,7 @@ pub(super) enum Step {
         #[command(flatten)]
         replica: Replica,
         /// The file to write; it holds the latest requests
-        #[arg(value_name = "REPORT", value_parser = crate::files::named_path())]
+        #[arg(value_name = "REPORT", value_parser = byzantine_cli_base::files::named_path())]
         report: PathBuf,
     },
     /// Say what a recovery from these reports may lose, and print its digest

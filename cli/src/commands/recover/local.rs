@@ -10,28 +10,28 @@ mod trial;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use app_data::AppData;
+use byzantine_cli_base::files::paths::{
+    NEXT_VERSION_FILE, RECOVERY_DIRECTORY, RECOVERY_REPORTS, ReplicaDirectory, SERVING_FILE,
+};
+use byzantine_cli_base::files::{self, write_error};
+use byzantine_cli_base::output;
 use byzantine_config::{Config, StateKind};
+use byzantine_host::project::home;
+use byzantine_maintenance::recover::{self, Plan, Report, Service, Site, Survivor};
 use byzantine_proof::{Digest, MAX_MEMBERS, ReplicaId};
-use byzantine_sidecar::recover::{self, Plan, Report, Service, Site, Survivor};
-use byzantine_sidecar::storage::configurations::Configurations;
+use byzantine_store::configurations::Configurations;
+use choice::Choice;
 
 use super::host::{read_report, refusal};
 use super::{RecoverArguments, print_next_steps, print_outcall_risk};
 use crate::error::CliError;
-use crate::files::paths::{
-    NEXT_VERSION_FILE, RECOVERY_DIRECTORY, RECOVERY_REPORTS, ReplicaDirectory, SERVING_FILE,
-};
-use crate::files::{self, write_error};
-use crate::host::project::home;
 use crate::kubernetes::kubectl::failure;
 use crate::local::reconfiguration::Local;
 use crate::local::versions::Description;
-use crate::output;
 use crate::service::data::{self, ServiceRecord};
 use crate::service::error::ServiceError;
 use crate::service::membership;
-use app_data::AppData;
-use choice::Choice;
 
 /// A stopped service.
 struct Stopped {

@@ -4,8 +4,13 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use byzantine_sidecar::backup::Unpacked;
-use byzantine_sidecar::storage::configurations::Configurations;
+use byzantine_cli_base::files::paths::{ReplicaDirectory, SERVICE_FILE};
+use byzantine_cli_base::files::{self, read_error, write_error};
+use byzantine_cli_base::output;
+use byzantine_host::project::Base;
+use byzantine_host::scratch::Scratch;
+use byzantine_maintenance::backup::Unpacked;
+use byzantine_store::configurations::Configurations;
 
 use super::BackupArguments;
 use super::destination::Destination;
@@ -13,12 +18,8 @@ use super::host::refusal;
 use super::kubernetes::{Recovered, Task, recover_from_backup};
 use crate::client::input;
 use crate::error::CliError;
-use crate::files::paths::{ReplicaDirectory, SERVICE_FILE};
-use crate::files::{self, read_error, write_error};
-use crate::host::project::Base;
-use crate::host::scratch::Scratch;
 use crate::local::unpacking;
-use crate::{output, signals};
+use crate::signals;
 
 impl BackupArguments {
     /// Creates the data directory of `byz run`, which holds a service only once it is complete.

@@ -2,10 +2,10 @@
 
 use std::path::Path;
 
+use byzantine_cli_base::files;
 use http::{HeaderMap, HeaderValue};
 
 use crate::error::CliError;
-use crate::files;
 
 /// Servers commonly refuse a longer field.
 const MAX_BYTES: usize = 8 * 1024;

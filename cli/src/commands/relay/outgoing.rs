@@ -1,7 +1,7 @@
 //! Turns an outcall into a request that stays at its upstream's host, and below its base path.
 
 use bytes::Bytes;
-use byzantine_sidecar::relay::OutcallRequest;
+use byzantine_relay::OutcallRequest;
 use http::header::{ACCEPT_ENCODING, CONNECTION, CONTENT_LENGTH, HOST, USER_AGENT};
 use http::{HeaderName, HeaderValue, Method, Request, Uri};
 use http_body_util::Full;

@@ -9,9 +9,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
-use byzantine_sidecar::relay::{
-    OUTCALL_BODY_BYTES, OutcallFailure, OutcallRequest, OutcallResponse,
-};
+use byzantine_cli_base::output;
+use byzantine_relay::{OUTCALL_BODY_BYTES, OutcallFailure, OutcallRequest, OutcallResponse};
 use http::header::{CONTENT_ENCODING, TRANSFER_ENCODING};
 use http::{HeaderMap, HeaderName, Request, Response, Uri};
 use http_body_util::{BodyExt as _, Full, LengthLimitError, Limited};
@@ -22,7 +21,6 @@ use super::credential::Credential;
 use super::outgoing;
 use crate::client::http_client::{HttpClient, Stream, is_readable, parse_url};
 use crate::error::CliError;
-use crate::output;
 
 /// The upstreams of the relay's manifest.
 pub(super) struct Upstreams {

@@ -6,14 +6,14 @@ use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files;
+use byzantine_cli_base::files::paths::{ARCHIVE_MARK, ReplicaDirectory};
 use byzantine_proof::Membership;
 use byzantine_resource::History;
 
 use super::last_run::LastRun;
 use super::plan::Plan;
 use crate::error::CliError;
-use crate::files;
-use crate::files::paths::{ARCHIVE_MARK, ReplicaDirectory};
 use crate::service::membership;
 
 /// In the data directory: the archive of a manifest, without `--archive`.
@@ -83,7 +83,7 @@ fn is_same(one: &Path, other: &Path) -> bool {
 /// Records that this data directory writes the service's files. `first` is the membership of epoch 0.
 pub(super) fn claim(plan: &Plan, first: &Membership) -> Result<(), CliError> {
     if let Some(archive) = given(plan) {
-        files::ignore_in_git(archive).unwrap_or_else(crate::output::warn);
+        files::ignore_in_git(archive).unwrap_or_else(byzantine_cli_base::output::warn);
         let writer = plan.directory.canonicalize();
         let writer = writer.map_err(files::read_error(&plan.directory))?;
         files::write_atomically(&writer_file(archive, first), writer.as_os_str().as_bytes())?;

@@ -5,10 +5,12 @@
 
 use std::time::Duration;
 
+use byzantine_base::config::Behavior;
 use byzantine_behavior::Feature;
+use byzantine_cli_base::output;
+use byzantine_cli_base::output::prompt;
 use byzantine_proof::{Configuration, HttpSettings};
 use byzantine_resource::Http;
-use byzantine_sidecar::Behavior;
 
 use super::error::RunError;
 use super::plan::Plan;
@@ -16,8 +18,6 @@ use super::{creation, flags};
 use crate::error::CliError;
 use crate::local::reconfiguration::Local;
 use crate::local::versions;
-use crate::output;
-use crate::output::prompt;
 use crate::service::data::{Identity, ServiceRecord, Size};
 use crate::service::membership;
 

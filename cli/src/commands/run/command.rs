@@ -6,17 +6,17 @@ use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
-use byzantine_sidecar::executor::CommandFiles;
+use byzantine_executor::CommandFiles;
+use byzantine_host::app::command::Template;
+use byzantine_host::app::control::{Control, Session};
+use byzantine_host::executable;
+use byzantine_host::project::Layout;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use tokio::net::unix::pipe;
 
 use super::launch;
 use super::version::Version;
-use crate::host::app::command::Template;
-use crate::host::app::control::{Control, Session};
-use crate::host::executable;
-use crate::host::project::Layout;
 
 /// As a shell tells of a command that it cannot find.
 const NOT_STARTED: u8 = 127;

@@ -2,18 +2,18 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
+use byzantine_cli_base::files;
 use byzantine_config::{self as config, ConfigFile, Listen, Log, LogFormat, Reader};
+use byzantine_executor::determinism::Inputs;
+use byzantine_host::app::control::Control;
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::{Determinism, MAX_REPLICAS};
-use byzantine_sidecar::executor::determinism::Inputs;
 
 use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::readers::Place;
 use super::version::Version;
 use crate::error::CliError;
-use crate::files;
-use crate::host::app::control::Control;
 
 /// Writes a replica's file anew, since options may have changed, and what its app is started with:
 /// an app may be quicker than its sidecar.
@@ -43,7 +43,7 @@ pub(super) fn write(
     }
     config.ledger.archive = super::archive::prepare(plan, replica)?;
     let checked = config.check();
-    checked.map_err(byzantine_sidecar::SidecarError::from)?;
+    checked.map_err(byzantine_base::error::SidecarError::from)?;
     // The app may start before its sidecar.
     let inputs = Inputs::open(&config.app, version.library()?)?;
     inputs.watching_outbound(config)?.forget_outbound()?;

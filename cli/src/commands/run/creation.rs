@@ -6,18 +6,20 @@
 use std::fs;
 use std::path::Path;
 
+use byzantine_base::config::Behavior;
+use byzantine_base::config::StateDirectory;
+use byzantine_base::error::SidecarError;
 use byzantine_behavior::Feature;
+use byzantine_cli_base::files::paths::{LOCK_FILE, ReplicaDirectory, SERVICE_FILE};
+use byzantine_cli_base::{files, output};
+use byzantine_host::project::{Base, ProjectArguments, Scan};
 use byzantine_resource::{ByzantineService, StateType};
-use byzantine_sidecar::config::StateDirectory;
-use byzantine_sidecar::storage::directory_snapshots::Exclude;
-use byzantine_sidecar::{Behavior, SidecarError};
+use byzantine_store::behavior_record;
+use byzantine_store::directory_snapshots::Exclude;
 
 use super::legacy;
 use super::responses::{self, LEDGER_FILE};
 use crate::error::CliError;
-use crate::files::paths::{LOCK_FILE, ReplicaDirectory, SERVICE_FILE};
-use crate::host::project::{Base, ProjectArguments, Scan};
-use crate::{files, output};
 
 /// Exists from the creation of a service until it is first ready.
 const STARTING_FILE: &str = "starting";
@@ -27,12 +29,12 @@ const RETIRED_DIRECTORY: &str = "never-ready";
 
 /// The behavior version of the service in `directory`; `None` if it has yet to be created.
 pub(super) fn behavior(directory: &Path) -> Result<Option<Behavior>, CliError> {
-    if let Some(recorded) = Behavior::read(directory)? {
+    if let Some(recorded) = behavior_record::read(directory)? {
         return Ok(Some(recorded));
     }
     let mut exists = directory.join("membership").exists();
     for replica in replicas(directory) {
-        if let Some(pinned) = Behavior::read(&replica.keys())? {
+        if let Some(pinned) = behavior_record::read(&replica.keys())? {
             return Ok(Some(pinned));
         }
         exists |= replica.ledger().join(LEDGER_FILE).exists();
@@ -49,8 +51,8 @@ pub(super) fn record(
 ) -> Result<Option<Scan>, CliError> {
     if let Some(known) = behavior(directory)? {
         // An empty replica needs it.
-        if Behavior::read(directory)?.is_none() {
-            known.write(directory)?;
+        if behavior_record::read(directory)?.is_none() {
+            behavior_record::write(known, directory)?;
         }
         if !known.has(Feature::ProjectCopy) {
             return legacy::run_without_project(project, directory).map(|()| None);
@@ -63,7 +65,7 @@ pub(super) fn record(
         if let Some((name, text)) = service.spec.restart_record(behavior.number()) {
             files::write_atomically(&directory.join(name), text.as_bytes())?;
         }
-        behavior.write(directory)?;
+        behavior_record::write(behavior, directory)?;
     }
     restore_restart_record(directory)?;
     if never_served(directory) {

@@ -3,10 +3,10 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files;
 use byzantine_resource::{ByzantineService, Outbound};
 
 use crate::error::CliError;
-use crate::files;
 
 /// More than any header's value.
 const MAX_BYTES: u64 = 64 << 10;

@@ -6,11 +6,19 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use byzantine_cli_base::files::paths::{
+    GIT_IGNORE, LOCK_FILE, RECOVERY_REPORTS, ReplicaDirectory, SERVICE_FILE,
+};
+use byzantine_cli_base::files::{self, write_error};
+use byzantine_cli_base::output::instant::now_ms;
 use byzantine_determinism::Secret;
+use byzantine_host::app::reserved_port::ReservedPort;
+use byzantine_host::app::upstream_ports::{UpstreamPorts, Wiring};
+use byzantine_host::project::{Base, ProjectCopy, Scan};
 use byzantine_proof::{Member, Membership, Policy, ReplicaId, ServiceName};
 use byzantine_resource::Determinism;
-use byzantine_sidecar::storage::keystore::Keystore;
-use byzantine_sidecar::storage::replay_settings::PUBLIC_SECRET;
+use byzantine_store::keystore::Keystore;
+use byzantine_store::replay_settings::PUBLIC_SECRET;
 
 use super::changes::{self, Changes};
 use super::creation;
@@ -19,15 +27,7 @@ use super::plan::Plan;
 use super::sealing::{self, SECRET_FILE};
 use crate::client::epochs::acceptance;
 use crate::error::CliError;
-use crate::files::paths::{
-    GIT_IGNORE, LOCK_FILE, RECOVERY_REPORTS, ReplicaDirectory, SERVICE_FILE,
-};
-use crate::files::{self, write_error};
-use crate::host::app::reserved_port::ReservedPort;
-use crate::host::app::upstream_ports::{UpstreamPorts, Wiring};
-use crate::host::project::{Base, ProjectCopy, Scan};
 use crate::local::reconfiguration::Local;
-use crate::output::instant::now_ms;
 use crate::service::data::{Identity, ServiceRecord};
 use crate::service::error::ServiceError;
 use crate::service::membership;
@@ -80,7 +80,7 @@ impl Claim {
         create(&path)?;
         let lock = crate::service::data::lock(&path)?;
         // A service must also start on a full disk.
-        files::ignore_in_git(&path).unwrap_or_else(crate::output::warn);
+        files::ignore_in_git(&path).unwrap_or_else(byzantine_cli_base::output::warn);
         if !plan.fresh && path.join(RECOVERY_REPORTS).exists() {
             return Err(RunError::Recovering { directory: path }.into());
         }
@@ -89,9 +89,7 @@ impl Claim {
         if !plan.fresh && path.join(SERVICE_FILE).exists() {
             let (theirs, ours) = (ServiceRecord::read(&path)?.identity, identity(plan));
             for replica in 0..theirs.replicas {
-                byzantine_sidecar::storage::directory::check(
-                    &ReplicaDirectory::of(&path, replica).ledger(),
-                )?;
+                byzantine_store::directory::check(&ReplicaDirectory::of(&path, replica).ledger())?;
             }
             let same = changes::check_same(plan, &theirs, &ours);
             if creation::never_served(&path) {

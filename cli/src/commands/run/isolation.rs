@@ -4,6 +4,10 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use byzantine_cli_base::output::summary;
+use byzantine_host::app::listeners::{self, Listener};
+use byzantine_host::app::shared_files::{SharedFiles, temporary_database};
+use byzantine_host::console::Console;
 use byzantine_resource::StateType;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
@@ -11,10 +15,6 @@ use tokio::task::block_in_place;
 use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::shared::Phase;
-use crate::host::app::listeners::{self, Listener};
-use crate::host::app::shared_files::{SharedFiles, temporary_database};
-use crate::host::console::Console;
-use crate::output::summary;
 
 /// The time between two checks.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -66,7 +66,7 @@ async fn report_temporary_database(
             let text = format!(
                 "the app keeps the database {} in /tmp, which is emptied whenever the app \
                  restarts\n  next: move it into the project or into {{data}}",
-                crate::output::foreign::line(path.display())
+                byzantine_cli_base::output::foreign::line(path.display())
             );
             return console.warn(text).await;
         }

@@ -2,14 +2,14 @@
 
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files::paths::LAST_RUN_FILE;
+use byzantine_cli_base::{files, output};
 use byzantine_resource::{ByzantineService, History, Spec};
 use serde::{Deserialize, Serialize};
 
 use super::options::ServiceOptions;
 use crate::error::CliError;
-use crate::files::paths::LAST_RUN_FILE;
 use crate::local::stored_fields::StoredFields;
-use crate::{files, output};
 
 /// What the last run used.
 #[derive(Debug, Default, Serialize, Deserialize)]

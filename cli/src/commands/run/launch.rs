@@ -3,26 +3,26 @@
 use std::ffi::OsString;
 use std::time::Duration;
 
+use byzantine_base::config::APP_VOLUME_VARIABLE;
 use byzantine_behavior::{Feature, LibraryVersion};
 use byzantine_config::StateDirectory;
+use byzantine_executor::OUTPUT_PIPES_VARIABLE;
+use byzantine_host::app::launch::{AppLaunch, Preload, Workspace};
+use byzantine_host::app::launcher;
+use byzantine_host::app::output_pipe::PIPES_FILE;
+use byzantine_host::app::process::Launch;
+use byzantine_host::app::reader::ReaderFiles;
+use byzantine_host::app::refusals::Refusals;
+use byzantine_host::app::upstream_ports;
+use byzantine_host::console::Label;
+use byzantine_host::executable;
 use byzantine_resource::{Determinism, StateType};
-use byzantine_sidecar::config::APP_VOLUME_VARIABLE;
-use byzantine_sidecar::executor::OUTPUT_PIPES_VARIABLE;
 
 use super::directory::RunDirectory;
 use super::plan::Plan;
 use super::version::Version;
 use super::{legacy, replay};
 use crate::error::CliError;
-use crate::host::app::launch::{AppLaunch, Preload, Workspace};
-use crate::host::app::launcher;
-use crate::host::app::output_pipe::PIPES_FILE;
-use crate::host::app::process::Launch;
-use crate::host::app::reader::ReaderFiles;
-use crate::host::app::refusals::Refusals;
-use crate::host::app::upstream_ports;
-use crate::host::console::Label;
-use crate::host::executable;
 
 const USE_HEADERS: &str = "next: read them from the request headers Byzantine-Time and \
     Byzantine-Seed (see examples/go-headers), and use --determinism own";

@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
+use byzantine_cli_base::output;
 use byzantine_determinism::is_static;
+use byzantine_host::project::ProjectArguments;
 
 use crate::error::CliError;
-use crate::host::project::ProjectArguments;
-use crate::output;
 
 /// Refuses the options that need a project, and says that the service runs without one.
 pub(super) fn run_without_project(

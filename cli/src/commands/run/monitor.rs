@@ -8,10 +8,21 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime};
 
 use byzantine_adversary::Fault;
+use byzantine_cli_base::files::is_empty;
+use byzantine_cli_base::output::{foreign, summary};
+use byzantine_executor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, RebuildBackoff};
+use byzantine_host::app::control::{Control, Session, Stop};
+use byzantine_host::app::process::{
+    Echo, Ending, Launch, Process, describe_exit, is_orderly, was_killed,
+};
+use byzantine_host::app::renewal::renew_instance;
+use byzantine_host::app::saving::Saving;
+use byzantine_host::app::shared_port::{FALLBACK, SharedPort};
+use byzantine_host::app::transcript::Transcript;
+use byzantine_host::project::ProjectCopy;
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::StateType;
-use byzantine_sidecar::executor::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, RebuildBackoff};
-use byzantine_sidecar::storage::{StopRecord, has_served_files};
+use byzantine_store::{StopRecord, has_served_files};
 use http::Uri;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
@@ -27,17 +38,6 @@ use super::shared::{Crash, Phase, Shared};
 use super::version::Version;
 use crate::client::http_client::parse_url;
 use crate::error::CliError;
-use crate::files::is_empty;
-use crate::host::app::control::{Control, Session, Stop};
-use crate::host::app::process::{
-    Echo, Ending, Launch, Process, describe_exit, is_orderly, was_killed,
-};
-use crate::host::app::renewal::renew_instance;
-use crate::host::app::saving::Saving;
-use crate::host::app::shared_port::{FALLBACK, SharedPort};
-use crate::host::app::transcript::Transcript;
-use crate::host::project::ProjectCopy;
-use crate::output::{foreign, summary};
 
 /// How long a sidecar may take to answer what it accepted.
 const SIDECAR_STOP_TIMEOUT: Duration = Duration::from_secs(20);

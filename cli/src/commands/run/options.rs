@@ -2,16 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
+use byzantine_host::app::opt_outs::OptOuts;
+use byzantine_host::app::options::{ConnectionsOption, DeterminismOption, StateOption};
+use byzantine_host::app::outbound::OutboundOptions;
+use byzantine_host::app::read_paths::ReadPathOptions;
 use byzantine_resource::{Application, ByzantineService, Schedule, Spec};
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::RunArguments;
-use crate::host::app::opt_outs::OptOuts;
-use crate::host::app::options::{ConnectionsOption, DeterminismOption, StateOption};
-use crate::host::app::outbound::OutboundOptions;
-use crate::host::app::read_paths::ReadPathOptions;
 use crate::local::settings::{self, Form, SETTINGS};
 use crate::local::timing::TimingOption;
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_cli_base::output::summary;
 use byzantine_status::{OutboundStatus, direct_calls};
 
-use crate::output::summary;
 use crate::service::outbound_advice::{IF_ALLOWED, IF_BLOCKED};
 
 /// The most warnings that are remembered, and so printed.

@@ -4,6 +4,13 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use byzantine_adversary::Fault;
+use byzantine_cli_base::files::paths::DEFAULT_PARENT;
+use byzantine_cli_base::output;
+use byzantine_host::app::AppError;
+use byzantine_host::app::command::Template;
+use byzantine_host::app::opt_outs::OptOuts;
+use byzantine_host::executable;
+use byzantine_host::project::ProjectArguments;
 use byzantine_resource::{
     Application, ByzantineService, Determinism, History, Outbound, StateType, Upstream,
 };
@@ -14,14 +21,7 @@ use super::options::{LOCAL_IMAGE, name_of};
 use super::restart::{self, Remembered};
 use super::{RunArguments, creation, credentials, flags};
 use crate::error::CliError;
-use crate::files::paths::DEFAULT_PARENT;
-use crate::host::app::AppError;
-use crate::host::app::command::Template;
-use crate::host::app::opt_outs::OptOuts;
-use crate::host::executable;
-use crate::host::project::ProjectArguments;
 use crate::local::{manifest, timing};
-use crate::output;
 use crate::service::data::{PORT_STEP, Size, gateway_port};
 
 const INEXACT_SNAPSHOTS: &str = "a snapshot lacks the random numbers that a runtime has drawn \

@@ -6,13 +6,13 @@
 use std::fs;
 use std::path::Path;
 
+use byzantine_cli_base::files::paths::{PURGED_FILE, ReplicaDirectory};
+use byzantine_cli_base::files::{self, read_error};
 use byzantine_config::Operation;
+use byzantine_host::project::{APP_FILES, Base};
 use byzantine_proof::{Chain, Configuration};
 
 use crate::error::CliError;
-use crate::files::paths::{PURGED_FILE, ReplicaDirectory};
-use crate::files::{self, read_error};
-use crate::host::project::{APP_FILES, Base};
 
 /// In a replica's directory, the copies that have a name of their own.
 const COPIES: [&str; 2] = ["versions", "before-recovery-"];

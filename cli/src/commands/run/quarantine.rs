@@ -5,8 +5,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use byzantine_cli_base::files::{remove_all, write_error};
+
 use crate::error::CliError;
-use crate::files::{remove_all, write_error};
 
 /// How many are kept besides the first, which holds the original data.
 const NEWEST_KEPT: usize = 2;

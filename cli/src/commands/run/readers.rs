@@ -4,6 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use byzantine_host::app::control::{Control, Session};
+use byzantine_host::app::listeners;
+use byzantine_host::app::process::{Echo, Launch, Process, describe_exit};
+use byzantine_host::app::reader::ReaderFiles;
+use byzantine_host::app::reserved_port::ReservedPort;
+use byzantine_host::app::transcript::Transcript;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 
@@ -12,12 +18,6 @@ use super::plan::Plan;
 use super::shared::{Crash, Phase, Shared};
 use super::version::Version;
 use crate::error::CliError;
-use crate::host::app::control::{Control, Session};
-use crate::host::app::listeners;
-use crate::host::app::process::{Echo, Launch, Process, describe_exit};
-use crate::host::app::reader::ReaderFiles;
-use crate::host::app::reserved_port::ReservedPort;
-use crate::host::app::transcript::Transcript;
 
 /// How often a starting reader's port is looked at. A connection would disturb its memory.
 const LISTEN_PERIOD: Duration = Duration::from_millis(100);

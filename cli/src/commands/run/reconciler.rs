@@ -8,10 +8,12 @@ mod switch;
 
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::files::paths::is_purged;
+use byzantine_host::console::Console;
 use byzantine_proof::{Change, Configuration, Digest, Member, Membership, Outcalls};
 use byzantine_resource::Http;
-use byzantine_sidecar::storage::configurations::Configurations;
 use byzantine_status::Status;
+use byzantine_store::configurations::Configurations;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
 use tokio::time::sleep;
@@ -24,8 +26,6 @@ use super::version::Version;
 use super::{purging, readiness};
 use crate::client::http_client::HttpClient;
 use crate::error::CliError;
-use crate::files::paths::is_purged;
-use crate::host::console::Console;
 use crate::local::error::ReconfigurationError;
 use crate::local::operation::Taken;
 use crate::local::reconfiguration::{self, Local};

@@ -4,6 +4,11 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use byzantine_cli_base::{files, output};
+use byzantine_host::app::process::{Echo, Launch, Process, describe_exit};
+use byzantine_host::app::refusals::Refusals;
+use byzantine_host::console::{Console, Label};
+use byzantine_host::executable;
 use byzantine_proof::{Membership, Policy, PublicKey};
 use byzantine_resource::{Application, ByzantineService, Outbound};
 use byzantine_status::without_advice;
@@ -18,12 +23,7 @@ use super::shared::Phase;
 use crate::client::error::ClientError;
 use crate::client::identity;
 use crate::error::CliError;
-use crate::host::app::process::{Echo, Launch, Process, describe_exit};
-use crate::host::app::refusals::Refusals;
-use crate::host::console::{Console, Label};
-use crate::host::executable;
 use crate::service::data::gateway_port;
-use crate::{files, output};
 
 /// In the data directory. No backup includes it.
 const DIRECTORY: &str = "relay";

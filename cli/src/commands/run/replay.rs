@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use byzantine_sidecar::telemetry::status::Status;
+use byzantine_base::telemetry::status::Status;
+use byzantine_host::console::Console;
 
 use super::plan::Plan;
-use crate::host::console::Console;
 use crate::service::admin::{self, remedy_advice};
 use crate::service::last_copies;
 

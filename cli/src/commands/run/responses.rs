@@ -8,12 +8,12 @@ use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::sync::Arc;
 
+use byzantine_cli_base::files::paths::ReplicaDirectory;
+use byzantine_cli_base::output;
 use byzantine_proof::ReplicaId;
-use byzantine_sidecar::driver::JournalLog;
-use byzantine_sidecar::storage::ledger::{Ledger, LedgerError};
+use byzantine_store::journal::JournalLog;
+use byzantine_store::ledger::{Ledger, LedgerError};
 
-use crate::files::paths::ReplicaDirectory;
-use crate::output;
 use crate::service::membership;
 
 pub(super) const LEDGER_FILE: &str = "ledger.redb";

@@ -3,6 +3,11 @@
 
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files::paths::{DEFAULT_PARENT, SERVICE_FILE, SERVING_FILE};
+use byzantine_cli_base::output;
+use byzantine_host::app::opt_outs;
+use byzantine_host::app::options::StateOption;
+use byzantine_host::app::outbound::ReplaysOption;
 use byzantine_resource::{
     Application, ByzantineService, Determinism, History, Http, OutboundDirect, State, StateType,
 };
@@ -12,15 +17,10 @@ use serde_json::{Value, json};
 use super::last_run::LastRun;
 use super::options::{LOCAL_IMAGE, with};
 use super::{RunArguments, creation};
-use crate::files::paths::{DEFAULT_PARENT, SERVICE_FILE, SERVING_FILE};
-use crate::host::app::opt_outs;
-use crate::host::app::options::StateOption;
-use crate::host::app::outbound::ReplaysOption;
 use crate::local::settings::{self, Condition, Form, Restart, SETTINGS};
 use crate::local::stored_fields::StoredFields;
 use crate::local::timing::TimingOption;
 use crate::local::versions::Description;
-use crate::output;
 use crate::service::data::ServiceRecord;
 
 /// What a data directory remembers for a run.

@@ -17,6 +17,8 @@ use std::fs;
 use std::path::Path;
 use std::process::Command;
 
+use byzantine_cli_base::files::paths::{LAST_RUN_FILE, SERVICE_FILE, SERVING_FILE};
+use byzantine_cli_base::output;
 use byzantine_resource::{Application, ByzantineService};
 use clap::Parser;
 use serde_json::{Value, json};
@@ -26,8 +28,6 @@ use super::plan::Plan;
 use super::version::{Intent, Version};
 use super::{RunArguments, creation};
 use crate::error::CliError;
-use crate::files::paths::{LAST_RUN_FILE, SERVICE_FILE, SERVING_FILE};
-use crate::output;
 
 const TEST: &str = "commands::run::restart_cases::each_option_is_remembered_as_recorded";
 
@@ -103,7 +103,7 @@ fn play(cases: &str) {
         output::note(format_args!("\n$ {case}"));
         let (verb, options) = case.split_once(' ').unwrap_or((case, ""));
         if verb == "create" {
-            crate::files::remove_all(Path::new("data")).unwrap();
+            byzantine_cli_base::files::remove_all(Path::new("data")).unwrap();
         }
         let line = format!("run --data data --no-project {options} -- /bin/sh");
         let words = line.split_whitespace().map(|it| it.replace('␣', " "));

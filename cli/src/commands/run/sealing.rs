@@ -3,18 +3,18 @@
 
 use std::path::{Path, PathBuf};
 
+use byzantine_base::error::SidecarError;
 use byzantine_behavior::{Feature, LibraryVersion};
+use byzantine_cli_base::files;
 use byzantine_config::{Command, Operation, Seal, SecretName};
 use byzantine_determinism::Secret;
 use byzantine_proof::Configuration;
-use byzantine_sidecar::SidecarError;
-use byzantine_sidecar::storage::version_settings::secret_fingerprint;
+use byzantine_store::version_settings::secret_fingerprint;
 use byzantine_switch::{Settings, Terms};
 
 use super::creation;
 use super::plan::Plan;
 use crate::error::CliError;
-use crate::files;
 use crate::local::versions::Description;
 
 /// The secret that the service was created with.

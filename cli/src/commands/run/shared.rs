@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use byzantine_host::console::Console;
 use byzantine_proof::Membership;
 use tokio::sync::watch;
-
-use crate::host::console::Console;
 
 /// How far the run, or one replica, has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,10 +4,13 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use byzantine_adversary::{Fault, Seed, interposer};
+use byzantine_base::error::SidecarError;
+use byzantine_base::runtime::interposer::Honest;
+use byzantine_base::runtime::interposer::Interposer;
+use byzantine_base::runtime::shutdown::Signals;
+use byzantine_base::telemetry::logging;
 use byzantine_config::Config;
-use byzantine_sidecar::runtime::shutdown::Signals;
-use byzantine_sidecar::telemetry::logging;
-use byzantine_sidecar::{Honest, Interposer, SidecarError, sidecar};
+use byzantine_sidecar::sidecar;
 use clap::Args;
 use tokio::io::AsyncReadExt as _;
 

@@ -8,16 +8,16 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use byzantine_behavior::Feature;
+use byzantine_cli_base::files;
+use byzantine_cli_base::output::summary;
 use byzantine_determinism::Connections;
+use byzantine_host::app::machine_writes;
+use byzantine_host::project::ProjectCopy;
 use byzantine_switch::{IF_CONNECTS, refuses_unasked, witnessed};
 use serde::{Deserialize, Serialize};
 
 use super::version::Version;
 use crate::error::CliError;
-use crate::files;
-use crate::host::app::machine_writes;
-use crate::host::project::ProjectCopy;
-use crate::output::summary;
 
 /// In the data directory.
 const FILE: &str = "versions/seen.json";

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use byzantine_cli_base::output::hangup::Hangup;
+use byzantine_host::console::Console;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet, block_in_place};
@@ -14,8 +16,6 @@ use super::readers::{Place, ReaderMonitor};
 use super::shared::{Crash, Phase, Shared, raise};
 use super::version::Version;
 use crate::error::CliError;
-use crate::host::console::Console;
-use crate::output::hangup::Hangup;
 
 /// The replicas that have been started.
 pub(super) struct Supervisor {

@@ -1,11 +1,11 @@
 //! Keeps a restarted app from losing an upstream's variable. Without that, it may call a default
 //! address, and a replay would repeat its calls there.
 
+use byzantine_cli_base::files::paths::SERVING_FILE;
 use byzantine_resource::Upstream;
 
 use super::plan::Plan;
 use crate::error::CliError;
-use crate::files::paths::SERVING_FILE;
 use crate::local::versions::Description;
 
 /// What an app's responses can depend on: the name and the variable of each upstream.

@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use byzantine_cli_base::output::abridged;
 use byzantine_determinism::Secret;
+use byzantine_host::app::launch::Variables;
+use byzantine_host::project::Scan;
 use byzantine_proof::Digest;
 
 use super::plan::Plan;
 use super::sealing::SECRET_FILE;
-use crate::host::app::launch::Variables;
-use crate::host::project::Scan;
-use crate::output::abridged;
 
 /// The app does not inherit these, or they differ between any two logins.
 const IGNORED: [&str; 9] = [

@@ -3,12 +3,20 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use byzantine_base::config::Behavior;
 use byzantine_behavior::LibraryVersion;
+use byzantine_cli_base::files::paths::{
+    ACCOMPANIED_FILE, LABEL_FILE, NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE,
+};
+use byzantine_cli_base::output::summary;
+use byzantine_cli_base::{files, output};
 use byzantine_config::{Operation, next_library};
+use byzantine_host::app::command::Template;
+use byzantine_host::executable;
+use byzantine_host::project::{self, Base, Scan, Stage};
 use byzantine_proof::{Configuration, INITIAL_VERSION};
 use byzantine_resource::{Application, StateType};
-use byzantine_sidecar::Behavior;
-use byzantine_sidecar::storage::directory_snapshots::Listing;
+use byzantine_store::directory_snapshots::Listing;
 use byzantine_switch::Terms;
 
 use super::changes::{self, Changes};
@@ -17,18 +25,10 @@ use super::plan::Plan;
 use super::upstreams::{self, wired};
 use super::{ChangeArguments, creation, sealing, variables};
 use crate::error::CliError;
-use crate::files::paths::{
-    ACCOMPANIED_FILE, LABEL_FILE, NEXT_VERSION_FILE, SERVING_FILE, UNPROVEN_FILE,
-};
-use crate::host::app::command::Template;
-use crate::host::executable;
-use crate::host::project::{self, Base, Scan, Stage};
 use crate::local::operation::Request;
 use crate::local::reconfiguration::Local;
 use crate::local::stored_fields::StoredFields;
 use crate::local::versions::{Description, discard_next};
-use crate::output::summary;
-use crate::{files, output};
 
 /// In the data directory, the descriptions; in a replica's directory, the data of versions that are
 /// not running.

@@ -1,10 +1,10 @@
 //! Which call a snapshot must have, and how far that is, from the replicas' reports.
 
+use byzantine_cli_base::output::{quoted, summary};
 use byzantine_status::{DirectoryStatus, ExplainedFile, FileCause, PointStatus, Remedy, Status};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::output::{quoted, summary};
 use crate::service::admin::{points, remedy, witnesses};
 
 /// What `byz snapshot` waits for.

@@ -3,13 +3,13 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use byzantine_cli_base::output;
 use byzantine_status::{
     Differences, DifferingPage, ORDER_ADVICE, ORDER_SOURCE, ObservationKind, Status,
 };
 use serde::Serialize;
 
 use super::findings::{Finding, named};
-use crate::output;
 use crate::service::admin::witnesses;
 
 const NONDETERMINISTIC: &str = "the app is not deterministic: correct replicas gave different \

@@ -5,13 +5,13 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use byzantine_cli_base::files::is_empty;
+use byzantine_cli_base::files::paths::ReplicaDirectory;
+use byzantine_cli_base::output::instant::rfc3339;
 use byzantine_status::{HeldCopy, HeldData, HeldKind, Status};
 use serde::Serialize;
 
 use super::findings::{Finding, named};
-use crate::files::is_empty;
-use crate::files::paths::ReplicaDirectory;
-use crate::output::instant::rfc3339;
 
 /// The oldest copy on any replica that reports its copies.
 #[derive(Debug, Serialize)]

@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use byzantine_cli_base::output::instant::rfc3339;
+use byzantine_cli_base::output::{self, summary};
 use byzantine_proof::Outcalls;
 use byzantine_status::{OutcallCount, OutcallOutcome, Status};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::findings::{Finding, named};
-use crate::output::instant::rfc3339;
-use crate::output::{self, summary};
 use crate::service::admin::{agreed_outcalls, witnesses};
 
 /// Only `--verbose` shows a failure that has not recurred for this long.

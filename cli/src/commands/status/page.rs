@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_cli_base::output;
 use byzantine_status::Status;
 
 use super::convictions::{self, Conviction};
@@ -12,7 +13,6 @@ use super::{
     adoption, advice, configuration, held_data, ledgers, operator, outbound, outcalls, repairs,
     replicas, reports, schedules, table, warnings,
 };
-use crate::output;
 use crate::service::availability::{faults_left, newest};
 
 /// Everything that is known about a service.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use byzantine_behavior::Feature;
+use byzantine_cli_base::output;
 use byzantine_status::{Cause, DirectoryDifference, Status};
 
 use super::differences::Agreed;
 use super::findings::{Finding, named};
-use crate::output;
 use crate::service::admin::{points, witnesses};
 
 /// The most files that are named.

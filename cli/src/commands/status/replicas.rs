@@ -1,11 +1,11 @@
 //! What each replica reports about itself and its app.
 
+use byzantine_cli_base::output;
 use byzantine_status::{Cause, Status, without_advice};
 
 use super::findings::{Finding, merged};
 use super::verdict::{FREE_SPACE, Verdict};
 use super::{configuration, operator};
-use crate::output;
 use crate::service::admin::{claimed, mismatch, points};
 use crate::service::last_copies;
 

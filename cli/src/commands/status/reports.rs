@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use byzantine_cli_base::output;
+use byzantine_cli_base::output::instant::rfc3339;
 use byzantine_status::{Divergence, EXCERPTS_FILE, Observation, ObservationKind, Status};
 
 use super::differences::Agreed;
 use super::findings::{Advice, Finding, grouped, named};
-use crate::output;
-use crate::output::instant::rfc3339;
 
 /// A replica repeats an observation of a lasting condition more often than this.
 const CURRENT_MS: u64 = 45_000;

@@ -1,9 +1,9 @@
 //! The last, next and missed ticks of each schedule, as the replicas report them.
 
+use byzantine_cli_base::output::instant::rfc3339;
 use byzantine_status::{ScheduleStatus, Status};
 
 use super::findings::{Finding, merged};
-use crate::output::instant::rfc3339;
 
 pub(super) fn findings(answers: &[Option<Status>]) -> Vec<Finding> {
     merged(answers.iter().flatten().flat_map(|answer| {

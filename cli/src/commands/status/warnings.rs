@@ -1,9 +1,9 @@
 //! The settings with which the service can break later.
 
+use byzantine_cli_base::output;
 use byzantine_status::Status;
 
 use super::findings::{Finding, merged};
-use crate::output;
 
 /// The most warnings of one replica that are printed.
 const MAX_WARNINGS: usize = 4;

@@ -3,12 +3,12 @@
 use std::path::Path;
 use std::process::ExitCode;
 
+use byzantine_cli_base::output::{self, OutputFormat};
 use byzantine_proof::{READ_PROOF_HEADER, SavedResponse, VerifyError};
 use serde_json::json;
 
 use super::EXAMINED_BYTES;
 use crate::client::explanation;
-use crate::output::{self, OutputFormat};
 
 const CANNOT_DECIDE: u8 = 3;
 

@@ -65,7 +65,7 @@ pub(crate) async fn status(kubectl: &Kubectl, name: &str) -> Result<ResourceStat
             "check the name, --namespace and --context; `kubectl get bzs -A` lists the services",
         ),
     })?;
-    let resource = crate::output::foreign::object::<Resource>(&output.stdout);
+    let resource = byzantine_cli_base::output::foreign::object::<Resource>(&output.stdout);
     Ok(resource
         .map(|it| it.status)
         .map_err(|error| ClusterError::NoStatus {

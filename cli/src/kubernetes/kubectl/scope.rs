@@ -4,11 +4,11 @@
 use std::fmt::Display;
 use std::process::Stdio;
 
+use byzantine_cli_base::output::{self, prompt};
 use serde_json::Value;
 
 use super::{Kubectl, KubectlError, Process, REQUEST_TIMEOUT, failure};
 use crate::error::CliError;
-use crate::output::{self, prompt};
 
 const VERB: &str = "config";
 

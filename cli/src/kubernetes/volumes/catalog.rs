@@ -6,15 +6,15 @@ use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files::{self, write_error};
+use byzantine_cli_base::output;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 use crate::error::CliError;
-use crate::files::{self, write_error};
 use crate::kubernetes::kubectl::failure;
-use crate::output;
 
 pub(crate) const FORMAT: &str = "byzantine-backup/1";
 
@@ -129,7 +129,7 @@ impl Folder {
         std::os::unix::fs::DirBuilderExt::mode(builder, 0o700);
         match builder.create(path) {
             Ok(()) => {
-                crate::files::ignore_in_git(path)?;
+                byzantine_cli_base::files::ignore_in_git(path)?;
                 Ok(Self(path.to_owned()))
             }
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Err(failure(

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use byzantine_cli_base::output;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -13,7 +14,6 @@ use super::objects::RECORD;
 use super::placement::keep_to_architecture;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{Kubectl, annotation, failure, items, name_of, wait_for};
-use crate::output;
 
 /// The label of a pod that copies volumes. Its value is the service's name.
 pub(crate) const COPY_LABEL: &str = "byzantine.dev/copy";

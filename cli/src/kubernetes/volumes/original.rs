@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use byzantine_cli_base::output;
 use serde_json::Value;
 
 use super::catalog::Catalog;
@@ -11,7 +12,6 @@ use crate::error::CliError;
 use crate::kubernetes::kubectl::{
     Kubectl, RESOURCE, SERVICE_LABEL, STOPPED, annotation, failure, items, name_of,
 };
-use crate::output;
 
 const CLAIMS: &str = "persistentvolumeclaims";
 

@@ -1,5 +1,6 @@
 //! Creates the objects and volumes of a restored service, and deletes them if the restore fails.
 
+use byzantine_cli_base::output;
 use byzantine_proof::Configuration;
 use serde_json::{Value, json};
 
@@ -10,7 +11,6 @@ use super::objects::secret_owner;
 use super::original::Original;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{Kubectl, RESOURCE, SERVICE_LABEL, STOPPED, failure, name_of};
-use crate::output;
 
 /// The value of the annotation that keeps the operator from starting pods on incomplete claims.
 pub(crate) const RESTORING: &str = "restoring";

@@ -6,14 +6,14 @@
 
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files;
+use byzantine_cli_base::files::FileError;
+use byzantine_cli_base::files::paths::ReplicaDirectory;
 use byzantine_proof::{Chain, Configuration, HttpSettings, Member, Membership, ReplicaId};
-use byzantine_sidecar::storage::configurations::Configurations;
-use byzantine_sidecar::storage::keystore::{Keystore, NEXT_KEYS};
+use byzantine_store::configurations::Configurations;
+use byzantine_store::keystore::{Keystore, NEXT_KEYS};
 
 use crate::error::CliError;
-use crate::files;
-use crate::files::FileError;
-use crate::files::paths::ReplicaDirectory;
 use crate::local::replica_keys;
 use crate::service::membership;
 

@@ -3,6 +3,7 @@
 use std::fmt::Display;
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::output;
 use byzantine_proof::ContentHasher;
 use byzantine_status::BackupMessage;
 use serde::Serialize;
@@ -12,7 +13,6 @@ use tokio::io::{
 use tokio::time::timeout;
 
 use crate::error::CliError;
-use crate::output;
 
 /// How long a replica may send nothing.
 const SILENCE_LIMIT: Duration = Duration::from_mins(2);

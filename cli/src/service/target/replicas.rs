@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use byzantine_cli_base::files::paths::ReplicaDirectory;
+use byzantine_cli_base::output;
 use byzantine_config::CommandResult;
 use byzantine_proof::Digest;
 use byzantine_recovery::Position;
@@ -12,10 +14,8 @@ use serde::de::DeserializeOwned;
 use super::{ServiceArguments, data_words, pod_words};
 use crate::client::http_client::{HttpClient, document, parse_url};
 use crate::error::CliError;
-use crate::files::paths::ReplicaDirectory;
 use crate::kubernetes::kubectl::resource::pods;
 use crate::kubernetes::kubectl::{Kubectl, POD_CONFIG, REQUEST_TIMEOUT, failure};
-use crate::output;
 use crate::service::activity::has_no_sidecar;
 use crate::service::data::{self, ServiceRecord};
 
@@ -238,10 +238,10 @@ impl Order {
 
     #[cfg(target_os = "linux")]
     fn write(self, data: &Path) -> std::io::Result<()> {
-        use byzantine_sidecar::storage::point_orders::{
+        use byzantine_store::point_orders::{
             FilesApproval, FilesRequest, PauseRequest, SnapshotRequest,
         };
-        use byzantine_sidecar::storage::void_approval::VoidApproval;
+        use byzantine_store::void_approval::VoidApproval;
         match self {
             Self::Void(request) => VoidApproval::of(data).give(request),
             Self::Snapshot(covering) => SnapshotRequest::of(data).make(covering),

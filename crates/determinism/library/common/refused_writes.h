@@ -1,6 +1,6 @@
 // Defines the table of the paths that the app could not write because `byz run` has made them read-only.
 //
-// The table is the file `PAGE.refused`, which `cli/src/host/app/refusals.rs` creates and reads.
+// The table is the file `PAGE.refused`, which `crates/host/src/app/refusals.rs` creates and reads.
 #pragma once
 
 /// Maps the table for the page at `path`. Without the table, nothing is recorded.

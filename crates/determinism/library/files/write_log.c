@@ -1,6 +1,6 @@
 // Records the files that the app opens for writing, so that `byz run` can name the shared ones.
 //
-// BYZANTINE_WRITE_LOG names a table of fixed slots, which cli/src/host/app/write_log.rs reads. Without
+// BYZANTINE_WRITE_LOG names a table of fixed slots, which crates/host/src/app/write_log.rs reads. Without
 // that variable nothing is recorded.
 #include <fcntl.h>
 #include <stdint.h>

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use byzantine_base::message::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 use byzantine_proof::{Digest, Field, LegacyKind, LegacyLeaf, Membership, ReplicaId};
-use byzantine_sidecar::message::problem::{PROBLEM_MEDIA_TYPE, Problem, ProblemKind};
 
 use super::journal::Journals;
 use super::wire::{Admission, Answer, Batch, Entry, Request, seed};

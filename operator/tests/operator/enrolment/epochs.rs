@@ -1,8 +1,8 @@
 //! Keys for later epochs, and the successors that sidecars fetch.
 
 use byzantine_proof::{Change, Configuration, Digest, HttpSettings, Membership, ReplicaId};
-use byzantine_sidecar::storage::configurations::Configurations;
-use byzantine_sidecar::storage::keystore::Keystore;
+use byzantine_store::configurations::Configurations;
+use byzantine_store::keystore::Keystore;
 use byzantine_test_support::eventually_async;
 use serde_json::{Value, json};
 
@@ -40,7 +40,7 @@ async fn a_new_incarnation_gets_the_first_membership_and_its_keys_are_pinned() {
     assert!(!Replica::new(&service, 2).enrol().await.confirmed);
 
     std::fs::remove_dir_all(&replicas[2].volume).unwrap();
-    let refused = byzantine_sidecar::telemetry::status::EnrolmentState::Refused;
+    let refused = byzantine_base::telemetry::status::EnrolmentState::Refused;
     let why = Replica::new(&service, 2).enrol_until(refused).await;
     assert!(why.contains("KeyChanged"), "{why}");
 }
@@ -54,7 +54,7 @@ async fn keys_on_the_volume_of_an_earlier_incarnation_do_not_take_the_place_of_t
         json!({"app": {"image": "x"}, "overrides": [{"ordinal": 2, "incarnation": 3}]}),
     );
     service.mount_ledger(2, 2);
-    let refused = byzantine_sidecar::telemetry::status::EnrolmentState::Refused;
+    let refused = byzantine_base::telemetry::status::EnrolmentState::Refused;
     let mut earlier =
         std::pin::pin!(async { Replica::new(&service, 2).enrol_until(refused).await });
     let are_pinned = || pinned(&service, "joining-2").is_some();

@@ -1,6 +1,6 @@
 //! Who is refused, with which words, and that it is recorded.
 
-use byzantine_sidecar::telemetry::status::EnrolmentState;
+use byzantine_base::telemetry::status::EnrolmentState;
 use serde_json::{Value, json};
 
 use super::api_server::Token;

@@ -1,7 +1,7 @@
 //! Enrolment with a service that has remote members, under a name from another namespace.
 
+use byzantine_base::telemetry::status::EnrolmentState;
 use byzantine_proof::Member;
-use byzantine_sidecar::telemetry::status::EnrolmentState;
 use byzantine_test_support::PATIENCE;
 use serde_json::{Value, json};
 

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use byzantine_base::config;
+use byzantine_base::config::Config;
+use byzantine_base::telemetry::status::{EnrolmentState, EnrolmentStatus};
 use byzantine_proof::{Enrolment, Member, ReplicaId, SecretKey, ServiceName};
-use byzantine_sidecar::Config;
-use byzantine_sidecar::config;
 use byzantine_sidecar::enrolment::{Credentials, Enroller};
-use byzantine_sidecar::telemetry::status::{EnrolmentState, EnrolmentStatus};
 use byzantine_test_support::PATIENCE;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName};

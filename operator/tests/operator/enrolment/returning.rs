@@ -1,7 +1,7 @@
 //! A service that is created again on retained volumes, some of which are empty.
 
+use byzantine_base::telemetry::status::EnrolmentState;
 use byzantine_proof::Membership;
-use byzantine_sidecar::telemetry::status::EnrolmentState;
 use byzantine_test_support::eventually_async;
 use serde_json::json;
 

@@ -1,8 +1,8 @@
 //! From four empty volumes to one membership, and what may come in between.
 
+use byzantine_base::telemetry::status::EnrolmentState;
 use byzantine_operator::enrolment::{MEMBERSHIP_KEY, membership_of};
 use byzantine_proof::ReplicaId;
-use byzantine_sidecar::telemetry::status::EnrolmentState;
 use k8s_openapi::api::core::v1::ConfigMap;
 use serde_json::json;
 

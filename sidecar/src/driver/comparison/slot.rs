@@ -5,14 +5,14 @@ mod splits;
 
 use std::collections::BTreeMap;
 
+use byzantine_base::message::diff::{differ_only_in_order, differences, leaf};
+use byzantine_base::message::request::is_safe;
+use byzantine_base::telemetry::status::Divergence;
 use byzantine_consensus::{Answer, Ask, ExecutionItem, Frame, Judgement, Outcome, Sequence};
 use byzantine_proof::{Digest, LeafKind, ReplicaId};
 use byzantine_recovery::differences::Event;
 
 use super::Effect;
-use crate::message::diff::{differ_only_in_order, differences, leaf};
-use crate::message::request::is_safe;
-use crate::telemetry::status::Divergence;
 
 /// The most answers of one member that are fetched to show people what differs.
 pub(super) const DIFFERENCES: usize = 8;

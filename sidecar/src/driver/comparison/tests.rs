@@ -1,19 +1,46 @@
 //! One replica's comparison, with the test in the place of core and peers.
 
 use bytes::Bytes;
+use byzantine_base::message::diff::leaf;
 use byzantine_consensus::limits::INLINE_BYTES;
 use byzantine_consensus::{
     Ask, Body, ExecutionItem, Judgement, Place, Request, Signed, UnixMillis,
 };
 use byzantine_proof::{Digest, LeafKind, Signature};
+use byzantine_proof::{FieldBlock, RequestFields, ResponseLeaf, ServiceName};
 
 use super::slot::DIFFERENCES;
 use super::*;
-use crate::message::diff::{leaf, tests::answer};
 
 const OWN: ReplicaId = ReplicaId(0);
 const PEER: ReplicaId = ReplicaId(1);
 const FIRST: Sequence = Sequence(1);
+
+fn answer(status: u16, fields: &[(&str, &str)], content: &str) -> Answer {
+    let fields = fields.iter().map(|(name, value)| (*name, value.as_bytes()));
+    let block = FieldBlock::build(RequestFields::default(), fields).unwrap();
+    let leaf = ResponseLeaf {
+        service: ServiceName::parse("a.b.c").unwrap(),
+        sequence: 1,
+        index: 0,
+        time_ms: 0,
+        kind: LeafKind::App,
+        key: Digest::of(b"k"),
+        id: Digest::of(b"id"),
+        until_ms: 1,
+        request: Digest::of(b"r"),
+        status,
+        fields: block.digest(),
+        content_length: content.len() as u64,
+        content: Digest::of(content.as_bytes()),
+        state: None,
+    };
+    Answer {
+        leaf: Bytes::from(leaf.to_text()),
+        fields: Bytes::from(block.to_text()),
+        content: Bytes::from(content.to_owned()),
+    }
+}
 
 fn answers(content: &str, count: usize) -> Vec<Answer> {
     vec![answer(200, &[], content); count]

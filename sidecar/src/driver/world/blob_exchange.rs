@@ -7,12 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use byzantine_base::config::limits::OFFERED_BYTES;
 use byzantine_consensus::limits::{BLOB_BYTES, NAMES, SEQUENCES};
 use byzantine_consensus::{Ask, Blob, Frame, Recipients, Request};
 use byzantine_proof::ReplicaId;
 
 use super::DriverIo;
-use crate::config::limits::OFFERED_BYTES;
 
 /// What one question asks for: a link takes it at once.
 const QUESTION_BYTES: u64 = OFFERED_BYTES as u64;

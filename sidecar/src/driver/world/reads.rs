@@ -11,10 +11,10 @@ use byzantine_consensus::{
     request_id,
 };
 use byzantine_proof::ReplicaId;
+use byzantine_submission::reads::{ReadInput, ReadPort};
 use tokio::sync::{mpsc, oneshot};
 
 use super::DriverIo;
-use crate::submission::reads::{ReadInput, ReadPort};
 
 /// No state transfer message begins with the byte 255.
 const GREETING: &[u8] = b"\xffreads?";

@@ -5,13 +5,12 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use byzantine_base::message::point_request::has_requested_points;
 use byzantine_proof::Chain;
 use byzantine_recovery::directory::{Event, View};
+use byzantine_store::directory_snapshots::{DirectorySnapshots, Shutdown};
+use byzantine_submission::AppHealth;
 use tokio::sync::watch;
-
-use crate::message::point_request::has_requested_points;
-use crate::storage::directory_snapshots::{DirectorySnapshots, Shutdown};
-use crate::submission::AppHealth;
 
 /// From the stop signal until the point is given up. The driver's own limit is three seconds later.
 const LIMIT: Duration = Duration::from_secs(15);

@@ -3,16 +3,16 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use byzantine_base::runtime::tasks::run_blocking;
+use byzantine_executor::AcknowledgedWrites;
 use byzantine_proof::{Digest, ReplicaId};
 use byzantine_recovery::directory::{Condition, Member, Obstacle, View};
 use byzantine_status::{
     FileGroup, FilesApprovalStatus, KEPT_FILES_FILE, KeptFiles, PeerSnapshot, PointStatus,
 };
+use byzantine_store::directory_snapshots::{Peers, PointReport};
 
 use super::PointMember;
-use crate::executor::AcknowledgedWrites;
-use crate::runtime::tasks::run_blocking;
-use crate::storage::directory_snapshots::{Peers, PointReport};
 
 pub(super) struct Reporter {
     /// The description of the kept files on disk, which `byz` reads while the service is stopped.

@@ -3,13 +3,13 @@
 
 use std::time::{Duration, Instant};
 
+use byzantine_base::telemetry::status::DirectoryDifference;
 use byzantine_proof::{Digest, ReplicaId};
+use byzantine_store::directory_snapshots::{DirectorySnapshots, Explanation, Summary};
 
 use super::DirectoryMessage;
 use super::reports::Reports;
 use super::survey::Survey;
-use crate::storage::directory_snapshots::{DirectorySnapshots, Explanation, Summary};
-use crate::telemetry::status::DirectoryDifference;
 
 /// The time between the starts of two comparisons, and so the time that each may take.
 const INTERVAL: Duration = Duration::from_secs(5);

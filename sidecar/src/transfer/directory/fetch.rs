@@ -5,10 +5,10 @@ use std::time::Instant;
 
 use byzantine_proof::{Digest, ReplicaId};
 use byzantine_recovery::Downloader;
+use byzantine_store::directory_snapshots::{DirectorySnapshots, Download, Offer};
+use byzantine_store::snapshots::SnapshotError;
 
 use super::{DirectoryMessage, Outbox};
-use crate::storage::directory_snapshots::{DirectorySnapshots, Download, Offer};
-use crate::storage::snapshots::SnapshotError;
 
 /// Why a snapshot is fetched.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,8 +5,7 @@ use std::time::{Duration, Instant};
 
 use byzantine_proof::{Digest, ReplicaId};
 use byzantine_recovery::differences::{Holding, Holdings};
-
-use crate::storage::directory_snapshots::{Offer, Summary};
+use byzantine_store::directory_snapshots::{Offer, Summary};
 
 /// How long a report counts, since its sender may have stopped.
 const LIFETIME: Duration = Duration::from_secs(10);

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use byzantine_proof::{Digest, ReplicaId};
+use byzantine_store::directory_snapshots::{DirectorySnapshots, OtherTimes, Summary};
 
 use super::reports::Reports;
-use crate::storage::directory_snapshots::{DirectorySnapshots, OtherTimes, Summary};
 
 /// How often the peers are asked about one restart point. Replicas that have heard different peers
 /// choose different times, and need another round.

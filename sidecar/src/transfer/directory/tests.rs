@@ -1,18 +1,112 @@
 //! Four exchanges with real stores, connected by a queue and run on a simulated clock.
 
+use std::path::PathBuf;
+
+use byzantine_base::config::limits::DIRECTORY_CHUNK_BYTES;
 use byzantine_consensus::Sequence;
 use byzantine_proof::ServiceName;
-
 use byzantine_recovery::directory::{Approval, Condition, Event, View};
+use byzantine_store::directory_snapshots::RestartPoint;
+use byzantine_store::directory_snapshots::{Content, FileTime, Listing, Node, Shutdown, Summary};
+use byzantine_store::keystore::Keystore;
 
 use super::*;
-use crate::config::limits::DIRECTORY_CHUNK_BYTES;
-use crate::storage::directory_snapshots::tests::{Replica, point};
-use crate::storage::directory_snapshots::{Content, FileTime, Listing, Node, Shutdown, Summary};
-use crate::storage::keystore::Keystore;
 
 /// The replica that differs, or that has lost its data.
 const LAST: usize = 3;
+
+/// One replica's root and store.
+struct Replica {
+    home: tempfile::TempDir,
+    store: Arc<DirectorySnapshots>,
+}
+
+fn point(number: u64) -> RestartPoint {
+    RestartPoint {
+        sequence: Sequence(number * 10),
+        ordinal: number * 100,
+        time: 1_790_000_000_123 + number * 1000,
+    }
+}
+
+fn open(home: &std::path::Path) -> Arc<DirectorySnapshots> {
+    let settings = serde_json::json!({
+        "roots": [{"name": "data", "path": home.join("root"), "base": home.join("base")}],
+        "control": home.join("control"),
+        "displaced": home.join("displaced"),
+        "exclude": ["*.log"],
+        "logs": ["*.out", "*-wal", "logs/", "!logs/state", "database:/a/events.db"],
+    });
+    let settings = serde_json::from_value(settings).unwrap();
+    Arc::new(DirectorySnapshots::open(home, &settings).unwrap())
+}
+
+impl Replica {
+    fn new() -> Self {
+        let home = tempfile::tempdir().unwrap();
+        let base = home.path().join("base");
+        std::fs::create_dir(&base).unwrap();
+        let time = std::time::UNIX_EPOCH + Duration::from_secs(1_780_000_000);
+        std::fs::File::open(base)
+            .unwrap()
+            .set_modified(time)
+            .unwrap();
+        let store = open(home.path());
+        assert_eq!(store.restore().unwrap(), None);
+        Self { home, store }
+    }
+
+    fn reopen(&mut self) {
+        self.store = open(self.home.path());
+    }
+
+    fn path(&self, path: &str) -> PathBuf {
+        self.home.path().join("root").join(path)
+    }
+
+    fn write(&self, path: &str, bytes: impl AsRef<[u8]>) {
+        let path = self.path(path);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, bytes).unwrap();
+    }
+
+    /// The path, mode, time and content of everything in the root.
+    fn view(&self) -> std::collections::BTreeMap<PathBuf, String> {
+        use std::os::unix::fs::MetadataExt as _;
+        let (top, mut all) = (self.path(""), std::collections::BTreeMap::new());
+        let mut pending = vec![top.clone()];
+        while let Some(path) = pending.pop() {
+            let about = std::fs::symlink_metadata(&path).unwrap();
+            let content = std::fs::read(&path).ok().map(|bytes| Digest::of(&bytes));
+            let facts = (
+                about.mode(),
+                about.nlink(),
+                about.modified().unwrap(),
+                content,
+            );
+            all.insert(
+                path.strip_prefix(&top).unwrap().to_owned(),
+                format!("{facts:?}"),
+            );
+            let children = std::fs::read_dir(&path).into_iter().flatten();
+            pending.extend(children.map(|child| child.unwrap().path()));
+        }
+        all
+    }
+
+    fn chunk_path(&self, bytes: &[u8]) -> PathBuf {
+        let chunks = self.home.path().join("directory-snapshots/chunks");
+        chunks.join(Digest::of(bytes).to_string())
+    }
+
+    fn capture(&self, number: u64) -> Summary {
+        self.store.capture(point(number)).unwrap();
+        let mut summaries = self.store.offers().into_iter().map(|offer| offer.summary);
+        summaries
+            .find(|summary| summary.point == point(number))
+            .unwrap()
+    }
+}
 
 struct Group {
     replicas: Vec<Replica>,

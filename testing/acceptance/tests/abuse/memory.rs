@@ -5,10 +5,10 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use byzantine_base::telemetry::status::ObservationKind;
 use byzantine_harness::comeback::caught_up;
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Client, Load, size};
-use byzantine_sidecar::telemetry::status::ObservationKind;
 
 use crate::common::{SIDECAR_BYTES, most_memory, target};
 

@@ -3,8 +3,8 @@
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpListener;
 
+use byzantine_base::telemetry::status::Status;
 use byzantine_harness::programs::{byz, repository};
-use byzantine_sidecar::telemetry::status::Status;
 use serde_json::json;
 
 /// Clears the line, and looks like a success.

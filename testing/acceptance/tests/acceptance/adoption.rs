@@ -2,13 +2,14 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+use byzantine_base::config::Behavior;
+use byzantine_base::telemetry::status::AdoptionDelay;
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::reconfigure::{adopted, all_in, delayed, for_all, for_one, save};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
-use byzantine_sidecar::Behavior;
-use byzantine_sidecar::telemetry::status::AdoptionDelay;
+use byzantine_store::behavior_record;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -174,7 +175,7 @@ async fn a_new_service_has_the_latest_version_whatever_its_manifest_names() {
     let launch = Launch::wallet_with("  http: {behavior: 4}");
     let project = tempfile::tempdir().unwrap();
     let mut service = launch.in_project(project.path()).start().await;
-    let created = Behavior::read(&service.data()).unwrap();
+    let created = behavior_record::read(&service.data()).unwrap();
     assert_eq!(created, Some(Behavior::LATEST));
     let status = service.status(0).await.unwrap();
     assert_eq!(status.behavior, Behavior::LATEST.number());

@@ -1,9 +1,9 @@
 //! From behavior version 3 on, a retry with another deadline or attempt number is the same request.
 
+use byzantine_base::config::Behavior;
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::reconfigure::{all_in, apply};
 use byzantine_harness::{Launch, Service};
-use byzantine_sidecar::Behavior;
 
 const FIRST: [&str; 2] = ["grpc-timeout: 9S", "amz-sdk-request: attempt=1"];
 const RETRY: [&str; 3] = [

@@ -1,10 +1,10 @@
 //! `byz status` lists the pages that differ, blames the app or a replica, and advises what works.
 
 use byzantine_adversary::Fault;
+use byzantine_base::telemetry::status::ObservationKind;
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{Ran, byz, repository};
 use byzantine_harness::{Call, Launch, Service};
-use byzantine_sidecar::telemetry::status::ObservationKind;
 
 fn app() -> Launch {
     let app = repository().join("testing/acceptance/apps/tosses.py");

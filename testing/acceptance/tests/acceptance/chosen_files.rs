@@ -6,11 +6,11 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
+use byzantine_base::telemetry::status::Status;
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{Ran, byz, program, repository};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
-use byzantine_sidecar::telemetry::status::Status;
 use serde_json::json;
 use tempfile::TempDir;
 

@@ -7,11 +7,11 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use byzantine_base::telemetry::status::{Divergence, ObservationKind};
 use byzantine_harness::comeback::{caught_up, ledgers_are_equal, votes_again};
 use byzantine_harness::eventually::until;
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Call, Launch, Service, size};
-use byzantine_sidecar::telemetry::status::{Divergence, ObservationKind};
 
 const VICTIM: u8 = 2;
 

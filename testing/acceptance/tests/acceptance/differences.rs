@@ -10,9 +10,8 @@ use std::time::Duration;
 
 use byzantine_harness::eventually::within;
 use byzantine_harness::reconfigure::{all_in, apply};
-use serde_json::{Value, json};
-
 use notes::{Notes, crash_safe, directory, memory, with_readers};
+use serde_json::{Value, json};
 
 const SPLITS: [&str; 3] = ["aabb", "baaa", "abcd"];
 
@@ -169,7 +168,7 @@ async fn a_service_of_version_7_adopts_the_current_one_and_then_keeps_serving() 
     assert_eq!(notes.show("POST", "abcd").await, None);
     notes.are_whole().await;
 
-    let latest = byzantine_sidecar::Behavior::LATEST.number();
+    let latest = byzantine_base::config::Behavior::LATEST.number();
     apply(&notes.service, &["--behavior", &latest.to_string()]).await;
     all_in(&mut notes.service, 1, 0).await;
     survives(&notes, "POST", &SPLITS).await;

@@ -5,11 +5,11 @@ use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
+use byzantine_base::telemetry::status::DirectoryStatus;
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
-use byzantine_sidecar::telemetry::status::DirectoryStatus;
 use serde_json::json;
 
 /// The app runs below a shell, which dies of SIGTERM however the app ends.

@@ -6,13 +6,13 @@ use std::fs;
 use std::path::Path;
 
 use byzantine_adversary::Fault;
+use byzantine_base::telemetry::status::{ObservationKind, Status};
 use byzantine_harness::comeback::{caught_up, ledgers_are_equal, votes_again};
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::machine::Machine;
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
-use byzantine_sidecar::telemetry::status::{ObservationKind, Status};
 use serde_json::json;
 
 const VICTIM: u8 = 2;

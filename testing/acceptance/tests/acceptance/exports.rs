@@ -7,14 +7,14 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use byzantine_base::config::StateDirectory;
 use byzantine_consensus::Sequence;
 use byzantine_harness::comeback::caught_up;
 use byzantine_harness::eventually::eventually;
 use byzantine_harness::programs::{Ran, byz, program, repository};
 use byzantine_harness::{Call, Launch, Service, backups};
 use byzantine_proof::{Configuration, HttpSettings};
-use byzantine_sidecar::config::StateDirectory;
-use byzantine_sidecar::storage::directory_snapshots::{DirectorySnapshots, RestartPoint};
+use byzantine_store::directory_snapshots::{DirectorySnapshots, RestartPoint};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

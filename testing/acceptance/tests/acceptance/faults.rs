@@ -8,12 +8,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use byzantine_adversary::Fault;
+use byzantine_base::telemetry::status::ObservationKind;
 use byzantine_harness::eventually::until;
 use byzantine_harness::metrics::Metrics;
 use byzantine_harness::programs::byz;
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Client, Launch, Service, size};
-use byzantine_sidecar::telemetry::status::ObservationKind;
 
 const PRIMARY: u8 = 0;
 const BACKUP: u8 = 2;

@@ -4,12 +4,12 @@
 
 use std::fs;
 
+use byzantine_base::telemetry::status::{PastStatus, Status};
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::machine::Machine;
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
-use byzantine_sidecar::telemetry::status::{PastStatus, Status};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

@@ -167,7 +167,7 @@ async fn a_directory_app_is_backed_up_with_a_certified_snapshot_and_its_base() {
         .await;
     let status = async || service.status(0).await.and_then(|it| it.directory);
     let is_certified = |it: &Option<_>| {
-        let status: Option<&byzantine_sidecar::telemetry::status::DirectoryStatus> = it.as_ref();
+        let status: Option<&byzantine_base::telemetry::status::DirectoryStatus> = it.as_ref();
         status.is_some_and(|it| it.certified_ordinal == Some(20))
     };
     until("a certified snapshot", status, is_certified).await;

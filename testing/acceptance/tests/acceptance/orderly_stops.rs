@@ -173,7 +173,7 @@ async fn write(service: &Service, key: &str) {
     let call = Call::post("/", &json!(1), key);
     assert_eq!(service.client().call(&call, 0).await.status(), 200);
     let ledger = service.replica_directory(0).join("ledger");
-    let serves = async || byzantine_sidecar::storage::has_served_files(&ledger, "initial");
+    let serves = async || byzantine_store::has_served_files(&ledger, "initial");
     until("the app serves", serves, |it| *it).await;
 }
 

@@ -3,11 +3,11 @@
 
 use std::path::Path;
 
+use byzantine_base::telemetry::status::ObservationKind;
 use byzantine_harness::comeback::{caught_up, ledgers_are_equal};
 use byzantine_harness::installed::installed_app;
 use byzantine_harness::programs::repository;
 use byzantine_harness::{Call, Client, Launch, Service};
-use byzantine_sidecar::telemetry::status::ObservationKind;
 use futures_util::future::join_all;
 use serde_json::json;
 

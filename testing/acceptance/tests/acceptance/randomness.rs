@@ -16,7 +16,7 @@ use byzantine_determinism::{Page, Secret, Start};
 use byzantine_harness::unmodified::Unmodified;
 use byzantine_harness::{Call, Launch, Service};
 use byzantine_proof::{Digest, ReplicaId};
-use byzantine_sidecar::storage::ledger::{Ledger, Sequence};
+use byzantine_store::ledger::{Ledger, Sequence};
 use tempfile::TempDir;
 
 /// Answers with all that it got which others should not be able to guess.

@@ -6,12 +6,12 @@ use std::cell::Cell;
 use std::fs;
 
 use byzantine_adversary::Fault;
+use byzantine_base::telemetry::status::{AdoptionDelay, Status};
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{Ran, byz, repository};
 use byzantine_harness::reconfigure::{adopted, all_in, delayed};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
-use byzantine_sidecar::telemetry::status::{AdoptionDelay, Status};
 use serde_json::json;
 use tempfile::TempDir;
 

@@ -9,10 +9,10 @@ mod voiding;
 use std::fs;
 use std::time::Duration;
 
+use byzantine_base::telemetry::status::Status;
 use byzantine_harness::eventually::{until, within};
 use byzantine_harness::programs::{Ran, byz, repository};
 use byzantine_harness::{Call, Launch, Service, stored_bodies};
-use byzantine_sidecar::telemetry::status::Status;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 

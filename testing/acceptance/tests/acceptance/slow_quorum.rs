@@ -1,12 +1,12 @@
 //! A response needs a quorum, so beside a liar the others wait for the slowest correct replica.
 
 use byzantine_adversary::Fault;
+use byzantine_base::telemetry::status::ObservationKind;
 use byzantine_harness::eventually::until;
 use byzantine_harness::message::Message;
 use byzantine_harness::programs::repository;
 use byzantine_harness::service::Part;
 use byzantine_harness::{Launch, Service};
-use byzantine_sidecar::telemetry::status::ObservationKind;
 
 const CORRECT: [u8; 3] = [0, 1, 2];
 const SLOW: u8 = 2;

@@ -6,12 +6,12 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use byzantine_base::telemetry::status::Status;
 use byzantine_harness::eventually::{eventually, until, within};
 use byzantine_harness::machine::Machine;
 use byzantine_harness::programs::repository;
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
-use byzantine_sidecar::telemetry::status::Status;
 use serde_json::json;
 use tempfile::TempDir;
 

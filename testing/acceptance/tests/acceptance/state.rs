@@ -8,13 +8,13 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use byzantine_adversary::Fault;
+use byzantine_base::telemetry::status::{ObservationKind, PastStatus};
 use byzantine_harness::comeback::{caught_up, ledgers_are_equal, votes_again};
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::machine::Machine;
 use byzantine_harness::service::Part;
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Acknowledged, Call, Launch, Load, Service};
-use byzantine_sidecar::telemetry::status::{ObservationKind, PastStatus};
 
 const VICTIM: u8 = 2;
 

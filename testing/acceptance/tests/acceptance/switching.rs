@@ -12,17 +12,16 @@ use std::process::Command;
 use std::sync::LazyLock;
 use std::time::Duration;
 
+use byzantine_base::telemetry::status::{AppVersionStatus, Status, VersionPhase};
 use byzantine_harness::Call;
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{program, repository};
 use byzantine_harness::wallet::Wallet;
 use byzantine_proof::{Handover, Switch};
-use byzantine_sidecar::telemetry::status::{AppVersionStatus, Status, VersionPhase};
 use nix::sys::signal::Signal;
+use pods::{ALL, Pods, Release, switch_to};
 use serde_json::{Value, json};
 use tokio::sync::watch;
-
-use pods::{ALL, Pods, Release, switch_to};
 
 /// The interpreter itself: `python3` may be a script that takes longer to start than the app.
 static PYTHON: LazyLock<String> = LazyLock::new(|| {

@@ -9,13 +9,13 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use byzantine_base::config::Behavior;
 use byzantine_harness::eventually::eventually;
 use byzantine_harness::group::Group;
 use byzantine_harness::installed::{installed, python_packages};
 use byzantine_harness::ports::free_block;
 use byzantine_harness::programs::{program, repository};
 use byzantine_harness::{Launch, Service};
-use byzantine_sidecar::Behavior;
 use serde_json::json;
 
 use crate::request::Request;

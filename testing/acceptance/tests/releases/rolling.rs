@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use byzantine_base::telemetry::status::{AdoptionDelay, ObservationKind, Status};
 use byzantine_harness::eventually::until;
 use byzantine_harness::exchange::Received;
 use byzantine_harness::pod::Pod;
@@ -15,7 +16,6 @@ use byzantine_harness::reconfigure::{adopted, all_in, delayed, keygen};
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Call, Launch, Load, Service};
 use byzantine_proof::{Conditions, ReceivedResponse, ResponseLeaf, verify};
-use byzantine_sidecar::telemetry::status::{AdoptionDelay, ObservationKind, Status};
 use serde_json::{Value, json};
 use tokio::sync::watch;
 

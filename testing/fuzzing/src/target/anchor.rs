@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use byzantine_consensus::{CheckpointCertificate, LedgerState};
 use byzantine_proof::ReplicaId;
-use byzantine_sidecar::storage::ledger::{Ledger, OldHashes};
+use byzantine_store::ledger::{Ledger, OldHashes};
 
 use crate::service::chain;
 

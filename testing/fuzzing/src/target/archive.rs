@@ -6,7 +6,7 @@ use std::fs;
 
 use byzantine_consensus::{Entries, Sequence};
 use byzantine_proof::Digest;
-use byzantine_sidecar::storage::ledger_archive::LedgerArchive;
+use byzantine_store::ledger_archive::LedgerArchive;
 
 use crate::service::chain;
 

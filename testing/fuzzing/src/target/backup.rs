@@ -2,8 +2,8 @@
 
 use std::io::Read as _;
 
+use byzantine_maintenance::backup::{Decryptor, Identities, Recipient, unpack_decrypted};
 use byzantine_proof::Policy;
-use byzantine_sidecar::backup::{Decryptor, Identities, Recipient, unpack_decrypted};
 
 const IDENTITY: &str = include_str!("../../../acceptance/fixtures/online-backup-1/identity");
 const POLICY: &str = include_str!("../../../acceptance/fixtures/online-backup-1/directory.policy");

@@ -1,6 +1,6 @@
 //! What a gateway says about its ledger is refused, or means the same when it is written again.
 
-use byzantine_sidecar::storage::replay_settings::{LedgerDescription, MAX_DESCRIPTION_BYTES};
+use byzantine_store::replay_settings::{LedgerDescription, MAX_DESCRIPTION_BYTES};
 
 pub(super) fn check(bytes: &[u8]) {
     let Ok(description) = LedgerDescription::parse(bytes) else {

@@ -1,6 +1,6 @@
 //! The rewritten response to a git fetch or push does not depend on how the body arrives, and is final.
 
-use byzantine_sidecar::message::git_packets::GitPackets;
+use byzantine_base::message::git_packets::GitPackets;
 
 pub(super) fn check(bytes: &[u8]) {
     for new in [GitPackets::default, GitPackets::for_push] {

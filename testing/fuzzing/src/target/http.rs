@@ -1,7 +1,7 @@
 //! The head of a request: what passes the gateway's strict reading, the parser behind it reads,
 //! to the same end.
 
-use byzantine_sidecar::gateway::strict_head;
+use byzantine_gateway::strict_head;
 
 /// As many as a gateway lets through.
 const FIELDS: usize = 1024;

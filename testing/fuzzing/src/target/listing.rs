@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path};
 
-use byzantine_sidecar::storage::directory_snapshots::{Listing, Node};
+use byzantine_store::directory_snapshots::{Listing, Node};
 
 /// An accepted listing is canonical, and reaches each path through listed directories only.
 pub(super) fn check(bytes: &[u8]) {

@@ -3,7 +3,7 @@
 use std::fs;
 
 use byzantine_consensus::Blob;
-use byzantine_sidecar::storage::blobs::{BlobStore, PackedBodies};
+use byzantine_store::blobs::{BlobStore, PackedBodies};
 
 const ROW_BYTES: usize = 64;
 const TABLE_BYTES: usize = 16 << 10;

@@ -3,8 +3,8 @@
 use std::error::Error;
 
 use bytes::Bytes;
-use byzantine_sidecar::executor::plain_response;
-use byzantine_sidecar::message::response::{AppBody, AppResponse};
+use byzantine_base::message::response::{AppBody, AppResponse};
+use byzantine_executor::plain_response;
 use http::{Method, Request};
 use http_body_util::{BodyExt as _, Empty};
 use hyper_util::rt::TokioIo;

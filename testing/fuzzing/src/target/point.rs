@@ -1,7 +1,7 @@
 //! The body of an ordered request for a restart point, which any member or gateway may have written.
 
+use byzantine_base::message::point_request::read_point_request;
 use byzantine_consensus::{Body, ExecutionItem, Judgement, Place, Request, Sequence, UnixMillis};
-use byzantine_sidecar::message::point_request::read_point_request;
 
 use crate::service::chain;
 

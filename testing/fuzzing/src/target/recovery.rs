@@ -4,8 +4,8 @@
 //! here, since anybody can compute one.
 
 use byzantine_config::StateKind;
+use byzantine_maintenance::recover::{Plan, Report, Service};
 use byzantine_proof::Digest;
-use byzantine_sidecar::recover::{Plan, Report, Service};
 
 use crate::service::chain;
 

@@ -1,7 +1,7 @@
 //! The messages between a sidecar and a relay, and the body of a record. An outcall has one form, since
 //! members vote on its digest.
 
-use byzantine_sidecar::relay::{OutcallRequest, decodes};
+use byzantine_relay::{OutcallRequest, decodes};
 
 pub(super) fn check(bytes: &[u8]) {
     let is_message = decodes(bytes);

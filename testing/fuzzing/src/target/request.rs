@@ -1,9 +1,9 @@
 //! A request as peers order it: one form, and judged alike by everyone.
 
+use byzantine_base::config::Behavior;
+use byzantine_base::message::request::{Hosts, RequestRules};
 use byzantine_consensus::Request;
 use byzantine_proof::FieldNames;
-use byzantine_sidecar::Behavior;
-use byzantine_sidecar::message::request::{Hosts, RequestRules};
 
 /// Old data: a replay judges a request under the version that ordered it.
 pub(super) fn check(bytes: &[u8]) {

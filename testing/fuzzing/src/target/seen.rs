@@ -8,7 +8,7 @@ use byzantine_proof::Digest;
 use byzantine_proof::tree::{Frontier, consistency_path, leaf_hash, verify_consistency};
 use http::{HeaderMap, HeaderValue};
 
-#[path = "../../../../sidecar/src/gateway/consistency/seen.rs"]
+#[path = "../../../../crates/gateway/src/consistency/seen.rs"]
 mod gateway;
 
 const LEAVES: u64 = 100;

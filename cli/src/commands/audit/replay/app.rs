@@ -4,25 +4,25 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_base::config::Config;
 use byzantine_behavior::LibraryVersion;
+use byzantine_cli_base::files;
+use byzantine_cli_base::files::paths::ReplicaDirectory;
+use byzantine_host::app::command::Template;
+use byzantine_host::app::control::Control;
+use byzantine_host::app::instance::{Instance, free_port};
+use byzantine_host::app::launch::{AppLaunch, Preload, Variables, Workspace};
+use byzantine_host::app::process::Launch;
+use byzantine_host::app::reader::ReaderFiles;
+use byzantine_host::app::renewal::renew_instance;
+use byzantine_host::app::upstream_ports::UpstreamPorts;
+use byzantine_host::project::{AuditBase, Base, ProjectCopy};
 use byzantine_resource::Outbound;
-use byzantine_sidecar::Config;
-use byzantine_sidecar::storage::replay_settings::ReplaySettings;
+use byzantine_store::replay_settings::ReplaySettings;
 
 use super::contacts::Contacts;
 use super::reader::AuditedReader;
 use crate::error::CliError;
-use crate::files;
-use crate::files::paths::ReplicaDirectory;
-use crate::host::app::command::Template;
-use crate::host::app::control::Control;
-use crate::host::app::instance::{Instance, free_port};
-use crate::host::app::launch::{AppLaunch, Preload, Variables, Workspace};
-use crate::host::app::process::Launch;
-use crate::host::app::reader::ReaderFiles;
-use crate::host::app::renewal::renew_instance;
-use crate::host::app::upstream_ports::UpstreamPorts;
-use crate::host::project::{AuditBase, Base, ProjectCopy};
 
 /// One version of the app.
 pub(super) struct AuditedVersion {

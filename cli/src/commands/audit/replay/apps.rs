@@ -5,14 +5,22 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_cli_base::files::paths::SERVING_FILE;
+use byzantine_cli_base::{files, output};
 use byzantine_config::{Connections, StateDirectory};
 use byzantine_determinism::Secret;
+use byzantine_executor::Rerun;
+use byzantine_host::app::command::Template;
+use byzantine_host::app::launch::Variables;
+use byzantine_host::app::opt_outs::OptOuts;
+use byzantine_host::app::upstream_ports;
+use byzantine_host::executable;
+use byzantine_host::project::{AuditBase, RecordedBase};
 use byzantine_proof::{
     Chain, Configuration, INITIAL_VERSION, Membership, Outcalls, is_version_label,
 };
 use byzantine_resource::{Outbound, OutboundDirect, OutboundReplays, Upstream};
-use byzantine_sidecar::executor::Rerun;
-use byzantine_sidecar::storage::replay_settings::{PUBLIC_SECRET, ReplaySettings};
+use byzantine_store::replay_settings::{PUBLIC_SECRET, ReplaySettings};
 
 use super::ReplayArguments;
 use super::app::{AuditedApp, AuditedVersion};
@@ -20,16 +28,8 @@ use super::contacts::Contacts;
 use super::outcome::{Cause, Finding, Stop};
 use super::source::Source;
 use crate::error::CliError;
-use crate::files::paths::SERVING_FILE;
-use crate::host::app::command::Template;
-use crate::host::app::launch::Variables;
-use crate::host::app::opt_outs::OptOuts;
-use crate::host::app::upstream_ports;
-use crate::host::executable;
-use crate::host::project::{AuditBase, RecordedBase};
 use crate::local::manifest;
 use crate::local::versions::Description;
-use crate::{files, output};
 
 /// Response headers that servers derive from the modification time of a file.
 const FILE_TIME_HEADERS: [&str; 2] = ["etag", "last-modified"];

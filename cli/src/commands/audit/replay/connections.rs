@@ -2,11 +2,10 @@
 
 use std::str::FromStr;
 
+use byzantine_host::app::options::ConnectionsOption;
 use byzantine_proof::is_version_label;
 use byzantine_resource::Connections;
 use clap::ValueEnum as _;
-
-use crate::host::app::options::ConnectionsOption;
 
 /// How the version with this label was called.
 #[derive(Debug, Clone)]

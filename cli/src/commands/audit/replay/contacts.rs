@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
+use byzantine_cli_base::output::{self, summary};
 use byzantine_determinism::Connections;
-
-use crate::output::{self, summary};
 
 /// Each destination, and whether the connection was blocked. Every start of an app adds at most 64.
 #[derive(Default)]

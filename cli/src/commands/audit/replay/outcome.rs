@@ -1,8 +1,8 @@
 //! Why an audit does not pass.
 
+use byzantine_base::telemetry::status::Differs;
 use byzantine_consensus::{Answer, Request};
-use byzantine_sidecar::storage::ledger_copy::Objection;
-use byzantine_sidecar::telemetry::status::Differs;
+use byzantine_store::ledger_copy::Objection;
 use serde::Serialize;
 
 use crate::error::CliError;

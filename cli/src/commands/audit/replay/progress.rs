@@ -2,9 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::output;
 use indicatif::{ProgressBar, ProgressStyle};
-
-use crate::output;
 
 /// The time between two lines.
 const PERIOD: Duration = Duration::from_secs(10);

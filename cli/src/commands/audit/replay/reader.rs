@@ -6,13 +6,13 @@
 
 use byzantine_config::Reader;
 use byzantine_consensus::{Answer, Execution, ExecutionItem};
-use byzantine_sidecar::executor::Rerun;
+use byzantine_executor::Rerun;
+use byzantine_host::app::control::Control;
+use byzantine_host::app::instance::Instance;
+use byzantine_host::app::process::Launch;
+use byzantine_host::app::reader::ReaderFiles;
 
 use super::outcome::{Cause, Stop, is_equal, request_line};
-use crate::host::app::control::Control;
-use crate::host::app::instance::Instance;
-use crate::host::app::process::Launch;
-use crate::host::app::reader::ReaderFiles;
 
 /// A reader is replaced once the writes have grown by this fraction: after each of the first ones,
 /// and about 110 times in a million.

@@ -3,16 +3,16 @@
 use std::fmt::Write as _;
 use std::process::ExitCode;
 
+use byzantine_base::telemetry::status::Differs;
+use byzantine_cli_base::output::{self, OutputFormat, counted};
 use byzantine_config::ReaderPaths;
 use byzantine_proof::{Digest, Membership};
-use byzantine_sidecar::storage::ledger_copy::Checked;
-use byzantine_sidecar::storage::replay_settings::{LedgerDescription, ReplaySettings};
-use byzantine_sidecar::telemetry::status::Differs;
+use byzantine_store::ledger_copy::Checked;
+use byzantine_store::replay_settings::{LedgerDescription, ReplaySettings};
 use serde_json::{Value, json};
 
 use super::outcome::{Finding, Kind, Stop};
 use super::rerun::Counts;
-use crate::output::{self, OutputFormat, counted};
 
 /// As much as is known when an audit ends.
 #[derive(Default)]

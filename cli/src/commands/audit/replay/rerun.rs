@@ -2,20 +2,21 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_base::config::StateKind;
+use byzantine_base::message::diff::differences;
+use byzantine_base::message::point_request::read_point_request;
+use byzantine_base::message::void_vote::is_vote;
+use byzantine_cli_base::files;
 use byzantine_config::{Operation, Seal, StateDirectory};
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, OutcallVote, Sequence};
+use byzantine_executor::Rerun;
 use byzantine_proof::{Chain, Digest, Handover, INITIAL_VERSION, ResponseLeaf};
 use byzantine_recovery::{Pause, PointRequest, Position};
-use byzantine_sidecar::config::StateKind;
-use byzantine_sidecar::executor::Rerun;
-use byzantine_sidecar::message::diff::differences;
-use byzantine_sidecar::message::point_request::read_point_request;
-use byzantine_sidecar::message::void_vote::is_vote;
-use byzantine_sidecar::storage::directory_snapshots::RestartPoint;
-use byzantine_sidecar::storage::ledger_copy::LedgerCopy;
-use byzantine_sidecar::storage::replay_settings::ReplaySettings;
-use byzantine_sidecar::storage::version_settings::is_conversion;
+use byzantine_store::directory_snapshots::RestartPoint;
+use byzantine_store::ledger_copy::LedgerCopy;
+use byzantine_store::replay_settings::ReplaySettings;
+use byzantine_store::version_settings::is_conversion;
 
 use super::app::AuditedApp;
 use super::apps::Apps;
@@ -23,7 +24,6 @@ use super::outcome::{Cause, Finding, Kind, Stop, is_equal, request_line};
 use super::progress::Progress;
 use super::source::Source;
 use crate::error::CliError;
-use crate::files;
 
 /// The most calls that are left out because the app does not survive them. Each costs a replay.
 const MAX_SKIPPED: usize = 16;

@@ -7,21 +7,19 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
+use byzantine_cli_base::files::write_error;
 use byzantine_config::{Outbound, Seal};
 use byzantine_consensus::{Blob, Entries, Sequence};
 use byzantine_determinism::Secret;
+use byzantine_host::project::{RecordedBase, digest_of};
 use byzantine_proof::{Chain, HttpSettings, Membership};
-use byzantine_sidecar::storage::replay_settings::{
-    LedgerDescription, PUBLIC_SECRET, ReplaySettings,
-};
+use byzantine_store::replay_settings::{LedgerDescription, PUBLIC_SECRET, ReplaySettings};
+use gateway::Gateway;
+use stopped::Stopped;
 
 use super::ReplayArguments;
 use super::outcome::{Cause, Stop, invalid};
-use crate::files::write_error;
-use crate::host::project::{RecordedBase, digest_of};
 use crate::service::membership;
-use gateway::Gateway;
-use stopped::Stopped;
 
 /// A ledger, and what a replay needs besides.
 pub(super) enum Source {

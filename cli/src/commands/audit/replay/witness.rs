@@ -2,12 +2,12 @@
 
 use std::path::Path;
 
+use byzantine_cli_base::files;
 use byzantine_evidence::Trust;
 use byzantine_proof::{Chain, Checkpoint, Configuration, SignedNote};
 
 use super::outcome::{Cause, Stop};
 use crate::error::CliError;
-use crate::files;
 
 /// The checkpoint in a file, if enough members of one of the service's epochs have signed it.
 pub(super) fn read(path: &Path, chain: &Chain) -> Result<Checkpoint, Stop> {
@@ -17,7 +17,9 @@ pub(super) fn read(path: &Path, chain: &Chain) -> Result<Checkpoint, Stop> {
         why,
         next: "give the file that `byz call --checkpoint` wrote for this service".to_owned(),
     };
-    let note = SignedNote::parse(&crate::files::pasted::text(&files::read(path)?));
+    let note = SignedNote::parse(&byzantine_cli_base::files::pasted::text(&files::read(
+        path,
+    )?));
     let note = note.map_err(|error| refused(error.to_string()))?;
     let mut memberships = chain.configurations().map(Configuration::membership);
     let Some(membership) = memberships.find(|it| *it.origin() == note.checkpoint.origin) else {

@@ -1,10 +1,11 @@
 //! Checks whether agreed timing ends the differences between two instances.
 
+use byzantine_host::project::ProjectCopy;
+
 use super::two_instances::differs;
 use crate::commands::doctor::run::instance::Instance;
 use crate::commands::doctor::run::rounds::{Pace, Rounds};
 use crate::commands::doctor::run::settings::Settings;
-use crate::host::project::ProjectCopy;
 
 /// Returns true if two instances with agreed timing respond alike, although only one gets pauses.
 pub(crate) async fn helps(settings: &Settings, copies: &[ProjectCopy; 2]) -> bool {

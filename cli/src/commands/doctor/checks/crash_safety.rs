@@ -7,13 +7,14 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files;
+use byzantine_cli_base::output::summary;
+use byzantine_host::project::ProjectCopy;
+
 use super::logs::is_log;
 use super::restart_point::PointEffects;
 use crate::commands::doctor::run::private_files::locate;
 use crate::commands::doctor::run::settings::Settings;
-use crate::files;
-use crate::host::project::ProjectCopy;
-use crate::output::summary;
 
 const SQLITE_HEADER: &[u8] = b"SQLite format 3\0";
 

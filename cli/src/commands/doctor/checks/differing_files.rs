@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use byzantine_base::message::order::is_reordered;
+use byzantine_cli_base::files;
 use byzantine_determinism::threaded_start;
-use byzantine_sidecar::message::order::is_reordered;
+use byzantine_host::project::{ProjectCopy, digest_of};
 use byzantine_status::FileCause;
 
 use super::logs::is_log;
 use crate::commands::doctor::run::private_files::locate;
 use crate::commands::doctor::run::sidecar;
-use crate::files;
-use crate::host::project::{ProjectCopy, digest_of};
 
 /// A longer file is not compared for its order.
 const MAX_BYTES: u64 = 16 << 20;

@@ -1,11 +1,12 @@
 //! Recommends a value for `--history`: `bounded` if the service can prune its history, and
 //! otherwise `keep`.
 
+use byzantine_cli_base::output::counted;
+use byzantine_host::app::options::StateOption;
+
 use super::restart_point::PointEffects;
 use super::snapshots::{POINTS, Snapshots};
 use super::two_instances::Pair;
-use crate::host::app::options::StateOption;
-use crate::output::counted;
 
 const DIFFERING: &str = "files other than logs differ between replicas, so the disk fills up; once \
     they are equal or left out, add --history bounded";

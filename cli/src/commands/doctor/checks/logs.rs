@@ -6,12 +6,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files;
 use byzantine_config::StateDirectory;
-use byzantine_sidecar::storage::directory_snapshots::is_database_name;
+use byzantine_host::project::ProjectCopy;
+use byzantine_store::directory_snapshots::is_database_name;
 
 use crate::commands::doctor::run::private_files::locate;
-use crate::files;
-use crate::host::project::ProjectCopy;
 
 /// How much of a file is looked at.
 const SAMPLE_BYTES: u64 = 1 << 20;

@@ -1,6 +1,7 @@
 //! Lists the other services to which the instances have connected, or tried to.
 
 use byzantine_determinism::{Connections, Destination};
+use byzantine_host::project::ProjectCopy;
 use byzantine_status::direct_calls::{self, IF_UNREACHED, UNREACHED};
 
 use super::two_instances::Pair;
@@ -8,7 +9,6 @@ use super::warm_up::statuses;
 use crate::commands::doctor::problem::{Kind, Problem};
 use crate::commands::doctor::run::settings::Settings;
 use crate::commands::doctor::run::sidecar::page_in;
-use crate::host::project::ProjectCopy;
 
 /// The destinations of all instances that have run in `copy` with the agreed time and randomness.
 pub(crate) fn destinations(copy: &ProjectCopy) -> Vec<Destination> {

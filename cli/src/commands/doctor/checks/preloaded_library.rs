@@ -7,8 +7,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use byzantine_determinism::is_static;
-
-use crate::host::app::{launcher, listeners};
+use byzantine_host::app::{launcher, listeners};
 
 /// Why a program has its own clock and random numbers.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -7,11 +7,11 @@ pub(crate) mod trial;
 
 use std::collections::BTreeSet;
 
+use byzantine_cli_base::output::summary;
 use serde_json::{Value, json};
 
 use crate::commands::doctor::problem::{Kind, Problem};
 use crate::local::exchange::Exchange;
-use crate::output::summary;
 
 const NO_EVIDENCE: &str = "no write changed the response to a read on a reader";
 const ADD_EVIDENCE: &str = "add a write and a GET that shows its result, with --request";

@@ -2,12 +2,13 @@
 //!
 //! An app that is never replayed is instead restarted before the last round, and keeps its files.
 
+use byzantine_host::app::options::StateOption;
+use byzantine_host::project::ProjectCopy;
+
 use crate::commands::doctor::run::instance::Instance;
 use crate::commands::doctor::run::rounds::{Pace, Rounds};
 use crate::commands::doctor::run::settings::{ROUNDS, Settings};
 use crate::error::CliError;
-use crate::host::app::options::StateOption;
-use crate::host::project::ProjectCopy;
 
 pub(crate) async fn restart(
     settings: &Settings,

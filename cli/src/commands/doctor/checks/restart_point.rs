@@ -7,6 +7,7 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_host::project::ProjectCopy;
 use http::header::LOCATION;
 
 use super::counters::Counters;
@@ -16,7 +17,6 @@ use crate::commands::doctor::run::instance::Variant;
 use crate::commands::doctor::run::settings::Settings;
 use crate::commands::doctor::run::trial::{self, Restarted};
 use crate::error::CliError;
-use crate::host::project::ProjectCopy;
 use crate::local::exchange::Exchange;
 
 const KIND: Kind = Kind::RestartPoint;

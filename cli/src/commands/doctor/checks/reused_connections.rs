@@ -10,9 +10,11 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_host::project::ProjectCopy;
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{SendRequest, handshake};
 use hyper_util::rt::TokioIo;
+use server::Server;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
@@ -23,9 +25,7 @@ use crate::commands::doctor::run::instance::{GRACE, Instance, missing};
 use crate::commands::doctor::run::progress::Progress;
 use crate::commands::doctor::run::settings::Settings;
 use crate::error::CliError;
-use crate::host::project::ProjectCopy;
 use crate::local::exchange::Exchange;
-use server::Server;
 
 /// The time that the trial gets even after a short examination.
 const TIME: Duration = Duration::from_secs(30);

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use byzantine_host::project::ProjectCopy;
 use byzantine_status::FileCause;
 use tokio::time::Instant;
 
@@ -16,7 +17,6 @@ use crate::commands::doctor::run::instance::{Instance, Variant};
 use crate::commands::doctor::run::private_files::listing;
 use crate::commands::doctor::run::settings::Settings;
 use crate::error::CliError;
-use crate::host::project::ProjectCopy;
 
 /// The number of restart points. The second shows what the app does with the files that it finds at
 /// a start.

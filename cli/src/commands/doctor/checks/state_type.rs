@@ -3,12 +3,12 @@
 //! `Memory` is right for every app that passes the replay. `Directory` loses any state that is not
 //! in the app's files, so it is chosen only if a restart point lost nothing.
 
+use byzantine_host::app::options::StateOption;
 use clap::ValueEnum as _;
 
 use super::restart_point::PointEffects;
 use super::two_instances::Pair;
 use crate::commands::doctor::run::settings::Settings;
-use crate::host::app::options::StateOption;
 
 /// A state type, and the reason for it.
 pub(crate) struct StateChoice {

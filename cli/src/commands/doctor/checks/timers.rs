@@ -2,13 +2,14 @@
 
 use std::path::PathBuf;
 
+use byzantine_host::project::ProjectCopy;
+
 use super::logs::is_log;
 use crate::commands::doctor::problem::{Kind, Problem};
 use crate::commands::doctor::response::Outcome;
 use crate::commands::doctor::run::settings::Settings;
 use crate::commands::doctor::run::trial::{begin, finish, sequel};
 use crate::error::CliError;
-use crate::host::project::ProjectCopy;
 
 /// The effects of an idle period.
 pub(crate) struct IdlePeriod {

@@ -6,6 +6,9 @@ use std::fs::File;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use byzantine_host::app::refusals::{Refusal, Table};
+use byzantine_host::app::shared_files::SharedFiles;
+use byzantine_host::project::ProjectCopy;
 use byzantine_resource::Determinism;
 
 use super::concurrent_clients;
@@ -24,9 +27,6 @@ use crate::commands::doctor::run::rounds::{Pace, Rounds};
 use crate::commands::doctor::run::settings::Settings;
 use crate::commands::doctor::run::sidecar::page_in;
 use crate::error::CliError;
-use crate::host::app::refusals::{Refusal, Table};
-use crate::host::app::shared_files::SharedFiles;
-use crate::host::project::ProjectCopy;
 
 /// How far the second instance runs behind the first: longer than the second that most clocks show.
 const LAG: Duration = Duration::from_millis(1100);

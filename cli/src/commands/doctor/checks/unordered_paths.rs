@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use byzantine_host::project::ProjectCopy;
 use tokio::time::{sleep, timeout};
 
 use crate::commands::doctor::problem::{Kind, Problem};
@@ -10,7 +11,6 @@ use crate::commands::doctor::run::instance::GRACE;
 use crate::commands::doctor::run::settings::Settings;
 use crate::commands::doctor::run::trial::{begin, finish, sequel};
 use crate::error::CliError;
-use crate::host::project::ProjectCopy;
 
 /// How long a request to an unordered path is waited for. It may be a long poll.
 const UNORDERED_WAIT: Duration = Duration::from_secs(1);

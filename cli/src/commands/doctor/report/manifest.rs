@@ -1,10 +1,9 @@
 //! Builds the recommended manifest, and formats it as YAML.
 
+use byzantine_cli_base::output::printable;
+use byzantine_host::app::options::StateOption;
 use byzantine_resource::{API_VERSION, Application, Determinism, KIND};
 use serde_json::{Value, json};
-
-use crate::host::app::options::StateOption;
-use crate::output::printable;
 
 /// What `{data}` becomes in a pod.
 const DATA: &str = "/data";

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use byzantine_host::app::options::StateOption;
 use byzantine_resource::{Application, Http};
 use serde_json::{Value, json};
 
@@ -12,7 +13,6 @@ use crate::commands::doctor::given_manifest::GivenManifest;
 use crate::commands::doctor::problem::Kind;
 use crate::commands::doctor::run::settings::Settings;
 use crate::commands::doctor::{DoctorArguments, shell};
-use crate::host::app::options::StateOption;
 use crate::local::settings::{Setting, set};
 
 /// How to run the app. Each part is the text, or the reason why there is none.

@@ -1,5 +1,7 @@
 //! The report as text that fits on one screen.
 
+use byzantine_cli_base::output::abridged;
+use byzantine_host::app::options::StateOption;
 use byzantine_resource::Determinism;
 
 use super::recommendation::Recommendation;
@@ -7,8 +9,6 @@ use super::{Report, fields, names, requests};
 use crate::commands::doctor::problem::{Kind, Problem};
 use crate::commands::doctor::run::progress;
 use crate::commands::doctor::run::settings::{ROUNDS, Settings};
-use crate::host::app::options::StateOption;
-use crate::output::abridged;
 
 /// The most items in one line of the text, and the most lines in one list. The JSON has all.
 const IN_A_LINE: usize = 6;
@@ -71,7 +71,7 @@ pub(crate) fn render(
     lines.extend(recommended.into_iter().flat_map(recommendation));
     lines.extend(table);
     lines.push(next);
-    crate::output::lines(&lines, "\n")
+    byzantine_cli_base::output::lines(&lines, "\n")
 }
 
 /// The `outcalls` lines, which only an app with upstreams has.

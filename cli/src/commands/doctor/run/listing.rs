@@ -29,7 +29,7 @@ impl Listing {
         prefix: impl AsRef<Path>,
         is_left_out: fn(&Path) -> bool,
     ) {
-        let walk = crate::host::walk(root).into_iter();
+        let walk = byzantine_host::walk(root).into_iter();
         let entries = walk.filter_entry(|entry| entry.file_name() != BYTECODE);
         // A file may vanish while the directory is read.
         let entries = entries.take(MAX_ENTRIES).flatten();

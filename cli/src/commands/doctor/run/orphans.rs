@@ -6,14 +6,14 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::output;
+use byzantine_host::app::process_table;
 use nix::sys::prctl::set_child_subreaper;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
 
 use crate::error::CliError;
-use crate::host::app::process_table;
-use crate::output;
 
 /// How long killed processes may take to end, and the pause between two checks.
 const DYING: Duration = Duration::from_secs(5);

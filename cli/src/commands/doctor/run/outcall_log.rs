@@ -4,8 +4,8 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use byzantine_sidecar::executor::SoloOutcall;
-use byzantine_sidecar::relay::OutcallRequest;
+use byzantine_executor::SoloOutcall;
+use byzantine_relay::OutcallRequest;
 
 use crate::local::exchange::Exchange;
 

@@ -2,8 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use byzantine_host::project::{ProjectCopy, home};
+
 use super::listing::Listing;
-use crate::host::project::{ProjectCopy, home};
 
 /// How reports name the app's data directory.
 const DATA_PREFIX: &str = "{data}";

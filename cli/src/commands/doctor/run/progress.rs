@@ -3,10 +3,10 @@
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
+use byzantine_cli_base::output;
 use tokio::time::Instant;
 
 use super::orphans::Orphans;
-use crate::output;
 
 /// The shortest interval between two lines about one step.
 const REMINDER: Duration = Duration::from_secs(10);

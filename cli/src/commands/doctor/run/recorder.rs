@@ -10,7 +10,10 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_cli_base::output;
+use byzantine_cli_base::output::instant::now_ms;
 use byzantine_consensus::UnixMillis;
+use byzantine_host::project::ProjectCopy;
 use http::{HeaderMap, Method, Request, Response, StatusCode, header};
 use http_body_util::{BodyExt as _, Either, Full, LengthLimitError, Limited};
 use hyper::body::Incoming;
@@ -26,10 +29,7 @@ use super::recording::{MAX_BYTES, MAX_REQUESTS, Recording};
 use super::settings::{Settings, present};
 use crate::commands::doctor::response::Outcome;
 use crate::error::CliError;
-use crate::host::project::ProjectCopy;
 use crate::local::exchange::{Exchange, Recorded};
-use crate::output;
-use crate::output::instant::now_ms;
 
 /// The most connections that are served at once. Further clients wait.
 const MAX_CONNECTIONS: usize = 32;

@@ -5,11 +5,11 @@ use std::path::Path;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
+use byzantine_cli_base::files;
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use serde::{Deserialize, Serialize};
 
 use crate::error::CliError;
-use crate::files;
 use crate::local::exchange::{Exchange, Recorded};
 
 const FORMAT: &str = "byzantine-recording/2";

@@ -2,11 +2,16 @@
 
 use std::time::Duration;
 
+use byzantine_base::message::request::Hosts;
+use byzantine_base::message::response::Responder;
+use byzantine_cli_base::output::instant::now_ms;
 use byzantine_config::ReadPaths;
+use byzantine_executor::SoloApp;
+use byzantine_host::app::command::Template;
+use byzantine_host::app::launch::Variables;
+use byzantine_host::app::options::{ConnectionsOption, StateOption};
+use byzantine_host::executable;
 use byzantine_resource::{Determinism, Outbound, OutboundReplays};
-use byzantine_sidecar::executor::SoloApp;
-use byzantine_sidecar::message::request::Hosts;
-use byzantine_sidecar::message::response::Responder;
 use http::uri::{Authority, Scheme};
 use http::{HeaderMap, HeaderValue, header};
 
@@ -17,13 +22,8 @@ use crate::client::request::parse_headers;
 use crate::commands::doctor::DoctorArguments;
 use crate::commands::doctor::comparison::Comparison;
 use crate::error::CliError;
-use crate::host::app::command::Template;
-use crate::host::app::launch::Variables;
-use crate::host::app::options::{ConnectionsOption, StateOption};
-use crate::host::executable;
 use crate::local::exchange::{self, Exchange, GATEWAY};
 use crate::local::timing::TimingOption;
-use crate::output::instant::now_ms;
 
 /// The number of rounds. One is not enough, because a random value may be equal by chance.
 pub(crate) const ROUNDS: usize = 3;
@@ -174,7 +174,7 @@ impl Settings {
             exchange.customized(1, &scheme, &host, &fields)?;
         }
         arguments.readers.check()?;
-        crate::host::app::opt_outs::OptOuts::refuse_variables()?;
+        byzantine_host::app::opt_outs::OptOuts::refuse_variables()?;
         let is_crash_safe = arguments.crash_safe || arguments.readers.is_asked();
         let state = state(arguments, is_crash_safe)?;
         let manifest = arguments.given.as_ref();

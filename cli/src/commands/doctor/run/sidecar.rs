@@ -3,18 +3,18 @@
 use std::path::{Path, PathBuf};
 
 use byzantine_behavior::LibraryVersion;
+use byzantine_cli_base::files;
 use byzantine_config::{App, AppState, Determinism as Files};
 use byzantine_determinism::{OutboundPolicy, Secret};
+use byzantine_executor::SoloApp;
+use byzantine_host::app::launch::Preload;
+use byzantine_host::app::options::StateOption;
+use byzantine_host::app::renewal::renew_instance;
 use byzantine_proof::Digest;
 use byzantine_resource::{Determinism, StateType};
-use byzantine_sidecar::executor::SoloApp;
 
 use super::settings::Settings;
 use crate::error::CliError;
-use crate::files;
-use crate::host::app::launch::Preload;
-use crate::host::app::options::StateOption;
-use crate::host::app::renewal::renew_instance;
 use crate::local::exchange;
 
 pub(crate) fn page_in(directory: &Path) -> PathBuf {

@@ -4,12 +4,13 @@
 //! is compared with that of a trial without an interruption. In all of them the agreed time moves on
 //! by the idle period, as it does in a replay.
 
+use byzantine_host::project::ProjectCopy;
+
 use super::instance::{Instance, Variant};
 use super::settings::Settings;
 use crate::commands::doctor::problem::{Kind, Problem};
 use crate::commands::doctor::response::Outcome;
 use crate::error::CliError;
-use crate::host::project::ProjectCopy;
 use crate::local::exchange::Exchange;
 
 /// How a trial with a restart point ended.

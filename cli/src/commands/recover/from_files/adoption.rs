@@ -1,9 +1,9 @@
 //! How far the replicas have come with an approval, from their reports.
 
+use byzantine_cli_base::output::quoted;
 use byzantine_status::{FilesApprovalStatus, Status};
 
 use super::plan::Plan;
-use crate::output::quoted;
 use crate::service::admin::{median, points, serves};
 
 /// A replica's number, and what it has responded.

@@ -1,12 +1,12 @@
 //! The replicas to choose from while apps serve with different files, and what a choice means.
 
+use byzantine_cli_base::output;
+use byzantine_cli_base::output::{quoted, summary};
 use byzantine_status::{PeerSnapshot, Remedy, Status};
 
 use super::plan::{halted_files, named, short};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::output;
-use crate::output::{quoted, summary};
 use crate::service::admin::{median, points, remedy, serves, witnesses};
 
 /// The reports of a running service.

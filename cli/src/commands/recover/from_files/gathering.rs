@@ -2,6 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::output;
+use byzantine_cli_base::output::prompt;
 use byzantine_status::Status;
 
 use super::plan::{Choice, has_shown_files, named};
@@ -9,8 +11,6 @@ use super::{PERIOD, TIMEOUT};
 use crate::commands::recover::RecoverArguments;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::output;
-use crate::output::prompt;
 use crate::service::error::ServiceError;
 use crate::service::target::{Order, Replicas};
 

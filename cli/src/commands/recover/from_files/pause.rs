@@ -4,6 +4,8 @@
 
 use std::time::{Duration, Instant};
 
+use byzantine_cli_base::output;
+use byzantine_cli_base::output::prompt;
 use byzantine_status::Status;
 use futures_util::future::join_all;
 
@@ -17,8 +19,6 @@ use crate::commands::recover::RecoverArguments;
 use crate::commands::recover::consent::Consent;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::output;
-use crate::output::prompt;
 use crate::service::admin::{median, points, witnesses};
 use crate::service::target::{Order, Replicas};
 

@@ -7,13 +7,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use byzantine_behavior::Feature;
+use byzantine_cli_base::output::{quoted, summary};
 use byzantine_proof::Digest;
 use byzantine_recovery::{ChosenCopy, KeptCopy, choose_copy, excuse_outvoted, needs_serving_files};
 use byzantine_status::{FileGroup, KeptFiles, PeerSnapshot, PointStatus, Remedy, Status};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::output::{quoted, summary};
 use crate::service::admin::{median, points, remedy, witnesses};
 use crate::service::target::Order;
 

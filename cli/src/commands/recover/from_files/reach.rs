@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use byzantine_cli_base::output;
 use byzantine_status::{PointStatus, Remedy, Status};
 
 use super::PERIOD;
@@ -9,7 +10,6 @@ use super::gathering::{PATIENCE, ask};
 use super::plan::{Choice, Plan, named};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::output;
 use crate::service::admin::{median, points};
 use crate::service::target::Replicas;
 

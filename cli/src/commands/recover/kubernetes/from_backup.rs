@@ -7,8 +7,10 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use byzantine_cli_base::files::{self, read_error, write_error};
+use byzantine_cli_base::output;
 use byzantine_config::SecretName;
-use byzantine_sidecar::backup::{Unpacked, pack};
+use byzantine_maintenance::backup::{Unpacked, pack};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -16,7 +18,6 @@ use super::pods::{Layout, RecoveryPods, cut_short};
 use super::scratch::Scratch;
 use super::{Recovered, Task};
 use crate::error::CliError;
-use crate::files::{self, read_error, write_error};
 use crate::kubernetes::kubectl::{STOPPED, failure, items, name_of};
 use crate::kubernetes::volumes::catalog::{Catalog, Checksum, FORMAT, LATER_SECRET_PREFIX};
 use crate::kubernetes::volumes::leftovers::check_empty;
@@ -24,7 +25,6 @@ use crate::kubernetes::volumes::objects::{RECORD, portable, secret_owner};
 use crate::kubernetes::volumes::original::Original;
 use crate::kubernetes::volumes::replica_setup::{self, REPLICA_SETUP_FILE, ReplicaSetup};
 use crate::kubernetes::volumes::restore::{RESTORING, Restore, relocated};
-use crate::output;
 use crate::signals::Interruptions;
 
 /// The keys of a service's first Secret.

@@ -7,6 +7,7 @@
 
 use std::time::SystemTime;
 
+use byzantine_cli_base::output;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -21,7 +22,6 @@ use crate::kubernetes::kubectl::{
 use crate::kubernetes::volumes::copy_pods::CopyPods;
 use crate::kubernetes::volumes::objects::{RECORD, is_being_deleted};
 use crate::kubernetes::volumes::replica_setup::{self, PENDING_LABEL, ReplicaSetup};
-use crate::output;
 use crate::signals::Interruptions;
 
 /// The prefix of the annotation value with which a recovery stops a service.

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use byzantine_cli_base::output;
 use byzantine_status::{RecoveryPlan, RecoveryRequest};
 use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize};
@@ -20,7 +21,6 @@ use crate::kubernetes::volumes::exec::{Exec, RETRY};
 use crate::kubernetes::volumes::objects::{POD_FIELDS, only};
 use crate::kubernetes::volumes::placement::{allow_avoided_node, keep_to_architecture};
 use crate::kubernetes::volumes::replica_setup::{AppVolume, ReplicaSetup, ledger_claim};
-use crate::output;
 
 const CONTAINER: &str = "recovery";
 

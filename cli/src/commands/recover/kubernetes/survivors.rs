@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use byzantine_cli_base::output;
 use serde_json::Value;
 
 use super::Task;
@@ -17,7 +18,6 @@ use crate::kubernetes::volumes::replica_setup::{
     AppVolume, INCARNATION, ReplicaSetup, ledger_claim, wanted_incarnation,
 };
 use crate::kubernetes::volumes::{placement, secrets};
-use crate::output;
 
 /// Chooses the old claims to read and the new ones to create. The replicas in `without` count as
 /// lost.

@@ -6,17 +6,19 @@
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
+use byzantine_cli_base::files::paths::{
+    LABEL_FILE, RECOVERY_DIRECTORY, ReplicaDirectory, SERVING_FILE,
+};
+use byzantine_cli_base::files::{self, read_error, write_error};
+use byzantine_host::project::{Base, duplicate};
+use byzantine_maintenance::recover::Plan;
 use byzantine_proof::ReplicaId;
-use byzantine_sidecar::recover::Plan;
 use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
 use super::choice::{Choice, Usable};
 use super::trial;
 use crate::error::CliError;
-use crate::files::paths::{LABEL_FILE, RECOVERY_DIRECTORY, ReplicaDirectory, SERVING_FILE};
-use crate::files::{self, read_error, write_error};
-use crate::host::project::{Base, duplicate};
 use crate::local::versions::Description;
 
 /// In the directory of the recovery: a copy on which an app is tried.

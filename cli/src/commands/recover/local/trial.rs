@@ -3,17 +3,17 @@
 use std::path::Path;
 use std::time::Duration;
 
+use byzantine_cli_base::files::paths::ReplicaDirectory;
+use byzantine_host::app::command::Template;
+use byzantine_host::app::instance::{Instance, free_port};
+use byzantine_host::app::launch::{AppLaunch, Variables, Workspace};
+use byzantine_host::app::opt_outs::OptOuts;
+use byzantine_host::project::{Base, ProjectArguments, ProjectCopy};
 use serde::Deserialize;
 use tokio::time::{Instant, sleep};
 
 use crate::client::http_client::{HttpClient, document, parse_url};
 use crate::error::CliError;
-use crate::files::paths::ReplicaDirectory;
-use crate::host::app::command::Template;
-use crate::host::app::instance::{Instance, free_port};
-use crate::host::app::launch::{AppLaunch, Variables, Workspace};
-use crate::host::app::opt_outs::OptOuts;
-use crate::host::project::{Base, ProjectArguments, ProjectCopy};
 use crate::local::versions::{Description, is_confined};
 
 /// How long an app that listens may take to answer, and the pause between two questions.

@@ -3,9 +3,9 @@
 
 use byzantine_config::Operation;
 use byzantine_proof::Digest;
-use byzantine_sidecar::storage::configurations::Configurations;
-use byzantine_sidecar::storage::handed_over;
 use byzantine_status::VersionPhase;
+use byzantine_store::configurations::Configurations;
+use byzantine_store::handed_over;
 use byzantine_switch::{Attempt, Replica, Stage};
 use tokio::task::block_in_place;
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_cli_base::output::summary;
 use byzantine_proof::{Change, Outcalls};
 
 use super::Reconciler;
 use crate::error::CliError;
 use crate::local::reconfiguration::invalid_outcalls;
-use crate::output::summary;
 
 impl Reconciler {
     /// Whether the configuration already is what this run wants, and no approved change undoes that.

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_base::telemetry::Split;
 use byzantine_proof::{Digest, ReplicaId};
 
 use super::Slot;
-use crate::telemetry::Split;
 
 /// Stands for a request that was certified before this replica's app got it.
 const UNKNOWN: &str = "(requests that this replica had not run)";

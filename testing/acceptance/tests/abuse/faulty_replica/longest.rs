@@ -1,6 +1,7 @@
 //! One frame of each kind, as long as it may be, about the view and the window of the moment.
 
 use bytes::Bytes;
+use byzantine_base::telemetry::status;
 use byzantine_consensus::limits::{
     BATCH_REQUESTS, NAMES, NEW_VIEW_FRAME, PROMISE_BYTES, SEQUENCES, VIEW_CHANGE_FRAME, frame_bytes,
 };
@@ -12,7 +13,6 @@ use byzantine_consensus::{
 };
 use byzantine_harness::liar::Liar;
 use byzantine_proof::{Digest, MAX_MEMBERS, ReplicaId, Signature, tree};
-use byzantine_sidecar::telemetry::status;
 
 /// The longest that one frame may be, but for its head.
 pub(super) fn frame_length() -> usize {

@@ -5,6 +5,7 @@ use std::net::TcpListener;
 use std::process::Command;
 use std::time::Duration;
 
+use byzantine_base::message::migrated::MigratedCall;
 use byzantine_consensus::{
     Batch, Certified, Content, ReplicaId, Request, Sequence, Settled, SettledAnswer,
 };
@@ -13,8 +14,7 @@ use byzantine_harness::exchange::Http;
 use byzantine_harness::programs::{byz, program};
 use byzantine_proof::tree::leaf_hash;
 use byzantine_proof::{BatchLeaf, Checkpoint, Cosignature, Digest, ResponseLeaf};
-use byzantine_sidecar::message::migrated::MigratedCall;
-use byzantine_sidecar::storage::keystore::Keystore;
+use byzantine_store::keystore::Keystore;
 
 use super::undecided::{cause, ledger};
 use super::{APP, add, project, public, report, single, stopped, text, till};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use byzantine_consensus::{ReplicaId, Sequence, UnixMillis};
 use byzantine_harness::programs::byz;
 use byzantine_harness::{Call, Service};
-use byzantine_sidecar::storage::ledger::{Dispensable, Ledger};
+use byzantine_store::ledger::{Dispensable, Ledger};
 use serde_json::Value;
 
 use super::{add, call, post, project, public, report, report_in, single, stopped, text, till};

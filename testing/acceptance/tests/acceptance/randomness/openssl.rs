@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_base::telemetry::status::ObservationKind;
 use byzantine_harness::installed::installed_app;
 use byzantine_harness::{Call, Launch};
-use byzantine_sidecar::telemetry::status::ObservationKind;
 use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread")]

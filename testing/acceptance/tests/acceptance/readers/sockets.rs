@@ -1,10 +1,10 @@
 //! What a reader can reach besides files.
 
+use byzantine_base::telemetry::status::AdoptionDelay;
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::repository;
 use byzantine_harness::reconfigure::{adopted, delayed};
 use byzantine_harness::{Launch, Service};
-use byzantine_sidecar::telemetry::status::AdoptionDelay;
 
 use super::{READERS, page, read, warnings, write};
 

@@ -4,10 +4,10 @@
 use std::fs;
 use std::sync::Arc;
 
+use byzantine_base::telemetry::status::Status;
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::{Ran, byz, repository};
 use byzantine_harness::{Call, Client, Launch, Service, backups};
-use byzantine_sidecar::telemetry::status::Status;
 use serde_json::json;
 use tempfile::TempDir;
 

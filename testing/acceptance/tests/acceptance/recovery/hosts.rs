@@ -2,12 +2,12 @@
 
 use std::fs;
 
+use byzantine_base::config::StateKind;
 use byzantine_harness::programs::{Ran, byz, program};
 use byzantine_harness::wallet::Wallet;
 use byzantine_harness::{Launch, Service};
+use byzantine_maintenance::recover::{self, Plan, Report};
 use byzantine_proof::{Chain, Digest, HttpSettings};
-use byzantine_sidecar::config::StateKind;
-use byzantine_sidecar::recover::{self, Plan, Report};
 
 use super::{LOSSLESS, copy, digest, says, text};
 

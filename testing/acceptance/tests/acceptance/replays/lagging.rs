@@ -4,11 +4,11 @@ use std::fs;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use byzantine_base::telemetry::status::{ObservationKind, Status};
 use byzantine_consensus::limits::WINDOW;
 use byzantine_harness::Call;
 use byzantine_harness::eventually::until;
 use byzantine_harness::service::Part;
-use byzantine_sidecar::telemetry::status::{ObservationKind, Status};
 
 use super::Counter;
 

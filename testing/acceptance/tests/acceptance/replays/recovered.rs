@@ -10,7 +10,7 @@ use byzantine_harness::machine::Machine;
 use byzantine_harness::programs::repository;
 use byzantine_harness::recovery::{destroy, digest, recover};
 use byzantine_harness::{Call, Launch};
-use byzantine_sidecar::storage::snapshots::Snapshots;
+use byzantine_store::snapshots::Snapshots;
 use serde_json::json;
 
 use super::Counter;

@@ -3,13 +3,13 @@
 use std::fs;
 use std::time::Duration;
 
+use byzantine_base::telemetry::status::Status;
 use byzantine_harness::Call;
 use byzantine_harness::comeback::caught_up;
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::programs::{Ran, byz, repository};
 use byzantine_harness::reconfigure::{all_in, apply};
 use byzantine_harness::service::Part;
-use byzantine_sidecar::telemetry::status::Status;
 use serde_json::Value;
 
 use super::Counter;

@@ -6,6 +6,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
 
+use byzantine_base::telemetry::status::{AppVersionStatus, Status, VersionPhase};
 use byzantine_harness::Client;
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::exchange::Http;
@@ -16,9 +17,9 @@ use byzantine_harness::programs::program;
 use byzantine_proof::{
     Change, Configuration, Handover, Membership, Policy, ReplicaId, ServiceName, Switch,
 };
-use byzantine_sidecar::storage::configurations::Configurations;
-use byzantine_sidecar::storage::keystore::Keystore;
-use byzantine_sidecar::telemetry::status::{AppVersionStatus, Status, VersionPhase};
+use byzantine_store::behavior_record;
+use byzantine_store::configurations::Configurations;
+use byzantine_store::keystore::Keystore;
 use nix::sys::signal::{Signal, kill};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -75,7 +76,7 @@ impl Pods {
         let service = ServiceName::new("app", "local", "test.example").unwrap();
         let membership = Membership::new(service, 0, 1, 3, ALL.map(member).into()).unwrap();
         fs::write(path.join("membership"), membership.to_text()).unwrap();
-        byzantine_sidecar::Behavior::LATEST.write(path).unwrap();
+        behavior_record::write(byzantine_base::config::Behavior::LATEST, path).unwrap();
         let first_port = free_block(16);
         let gateways = ALL.map(|it| format!("http://127.0.0.1:{}", first_port + u16::from(it)));
         let mut pods = Self {

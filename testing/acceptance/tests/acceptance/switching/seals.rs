@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use byzantine_base::telemetry::status::VersionPhase;
 use byzantine_determinism::Secret;
 use byzantine_harness::eventually::until;
 use byzantine_proof::Handover;
-use byzantine_sidecar::storage::version_settings::secret_fingerprint;
-use byzantine_sidecar::telemetry::status::VersionPhase;
+use byzantine_store::version_settings::secret_fingerprint;
 use serde_json::json;
 
 use super::pods::{ALL, Pods, Release, switch_to};

@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_cli_base::files::spool::{Body, Quota, Spool};
 use byzantine_consensus::limits::extended_frame_bytes;
 use byzantine_consensus::{Blob, Entries, Frame, Give, Sequence};
 use byzantine_proof::{Chain, ChainError, MAX_MEMBERS, MAX_RECONFIGURATION_BYTES, Reconfiguration};
-use byzantine_sidecar::storage::replay_settings::{LedgerDescription, MAX_DESCRIPTION_BYTES};
+use byzantine_store::replay_settings::{LedgerDescription, MAX_DESCRIPTION_BYTES};
 use http::{Request, StatusCode, Uri};
 
 use super::super::outcome::{Cause, Stop, invalid};
@@ -14,7 +15,6 @@ use super::{unaccepted, unavailable};
 use crate::client::error::ClientError;
 use crate::client::http_client::{HttpClient, TransferError, parse_url};
 use crate::error::CliError;
-use crate::files::spool::{Body, Quota, Spool};
 
 /// The pauses, in milliseconds, before a busy gateway is asked again.
 const PAUSES: [u64; 4] = [250, 1000, 2000, 4000];

@@ -5,22 +5,22 @@ use std::io::{Cursor, Read};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
+use byzantine_base::error::SidecarError;
+use byzantine_cli_base::files::paths::ReplicaDirectory;
+use byzantine_cli_base::output;
 use byzantine_config::{Config, Outbound, Seal};
 use byzantine_consensus::{Blob, Entries, Sequence};
 use byzantine_determinism::Secret;
 use byzantine_proof::{Chain, HttpSettings, MAX_MEMBERS, Membership, ReplicaId};
-use byzantine_sidecar::SidecarError;
-use byzantine_sidecar::storage::blobs::PackedBodies;
-use byzantine_sidecar::storage::configurations::Configurations;
-use byzantine_sidecar::storage::ledger::{Ledger, LedgerError};
-use byzantine_sidecar::storage::ledger_archive::LedgerArchive;
-use byzantine_sidecar::storage::replay_settings::{LedgerDescription, ReplaySettings};
-use byzantine_sidecar::storage::version_settings::secret_fingerprint;
+use byzantine_store::blobs::PackedBodies;
+use byzantine_store::configurations::Configurations;
+use byzantine_store::ledger::{Ledger, LedgerError};
+use byzantine_store::ledger_archive::LedgerArchive;
+use byzantine_store::replay_settings::{LedgerDescription, ReplaySettings};
+use byzantine_store::version_settings::secret_fingerprint;
 
 use super::super::outcome::{Cause, Stop, invalid};
 use super::unavailable;
-use crate::files::paths::ReplicaDirectory;
-use crate::output;
 use crate::service::membership;
 
 const LEDGER_FILE: &str = "ledger.redb";
@@ -101,7 +101,7 @@ impl Stopped {
         if !std::fs::symlink_metadata(&file).is_ok_and(|it| it.is_file() && it.len() > 0) {
             return Err(unavailable(format!("{} is no ledger", file.display())));
         }
-        byzantine_sidecar::storage::directory::check(&config.data).map_err(|it| unusable(&it))?;
+        byzantine_store::directory::check(&config.data).map_err(|it| unusable(&it))?;
         let ledger = Ledger::open(&file, Arc::clone(&first), ReplicaId(config.replica));
         let ledger = ledger.map_err(|error| match error {
             LedgerError::InUse { .. } => {

@@ -10,8 +10,12 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use byzantine_cli_base::output::summary;
 use byzantine_config::ReaderPaths;
 use byzantine_determinism::reader::Reach;
+use byzantine_host::app::AppError;
+use byzantine_host::app::reader::ReaderFiles;
+use byzantine_host::project::ProjectCopy;
 
 use super::ReaderTest;
 use crate::commands::doctor::checks::crash_safety::is_in_wal_mode;
@@ -24,11 +28,7 @@ use crate::commands::doctor::run::progress::Progress;
 use crate::commands::doctor::run::settings::Settings;
 use crate::commands::doctor::shell;
 use crate::error::CliError;
-use crate::host::app::AppError;
-use crate::host::app::reader::ReaderFiles;
-use crate::host::project::ProjectCopy;
 use crate::local::exchange::Exchange;
-use crate::output::summary;
 
 /// A cache may keep only successes, so that only the second write to a place makes it stale.
 const ROUNDS: usize = 2;

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
+use byzantine_executor::LATE_TIMEOUT;
 use byzantine_harness::service::Part;
-use byzantine_sidecar::executor::LATE_TIMEOUT;
 use futures_util::future::join_all;
 use nix::unistd::Pid;
 

@@ -1,0 +1,323 @@
+//! Runs the items of one committed batch, and notes their outcomes.
+
+use std::io;
+use std::time::Instant;
+
+use byzantine_base::config::StateKind;
+use byzantine_base::message::request::is_safe;
+use byzantine_consensus::{Answer, Execution, ExecutionItem, Judgement, Outcome};
+use byzantine_proof::{RequestBase, ResponseLeaf};
+use byzantine_recovery::differences::Event;
+use byzantine_recovery::replay::MAX_ATTEMPTS;
+use byzantine_store::disk_space::when_it_fits;
+
+use super::Executor;
+use super::app::caller::{CallResult, OrderedCall, interposed};
+use super::app::failure::CallFailure;
+use super::app::instance::Instance;
+use super::app::pass::{Prepared, Sent};
+use super::app::stamp::ordinal;
+use super::contents::{set_apart, set_read_apart};
+use super::determinism::Occasion;
+use super::outcome_log::OutcomeLog;
+use super::replay::check::{is_failure, is_write};
+use super::tentative::Tentative;
+
+/// The result of sending a call to an instance.
+type Attempt = (Instance, CallResult);
+
+impl Executor {
+    /// One outcome per item, in order; those of a pass are noted before the next call is sent, and
+    /// what a killed process had noted is not asked for again.
+    pub(super) async fn execute(
+        &mut self,
+        execution: Execution,
+        log: &mut OutcomeLog,
+    ) -> io::Result<Vec<Outcome>> {
+        if self.port.diverged.has_changed().unwrap_or(false) {
+            self.note_divergence().await;
+        }
+        self.disk.until_call_fits().await;
+        let (mut measured, mut was_large) = (Instant::now(), false);
+        let noted = log.begin(execution.sequence, self.history.last_certified())?;
+        let mut outcomes = self.resumed(&execution, noted);
+        if let Some(tentative) = &mut self.tentative {
+            tentative.release(&execution);
+        }
+        let (mut prepared, mut failed) = (Prepared::default(), None);
+        while let Some(item) = execution.items.get(outcomes.len()) {
+            if std::mem::take(&mut was_large) || measured.elapsed() >= self.disk.call_interval() {
+                self.disk.until_call_fits().await;
+                measured = Instant::now();
+            }
+            // A durable app forgets its last response with the next call.
+            let certified = self.history.last_certified();
+            if self.app.kind() == StateKind::Durable && log.needs_sync(certified) {
+                self.blobs.sync()?;
+                log.sync(certified)?;
+            }
+            let (first, rest) = (outcomes.len(), &execution.items[outcomes.len()..]);
+            let is_for_reader = self.app.is_for_reader(item);
+            if !is_for_reader {
+                self.rebuilder.before_write().await;
+            }
+            let together = self.app.concurrent(rest);
+            let has_results = self.tentative.as_ref().is_some_and(Tentative::has_results);
+            let next = if failed.is_some() || has_results {
+                vec![self.perform(&execution, item, failed.take()).await]
+            } else if is_for_reader {
+                self.perform_on_readers(&execution, rest).await
+            } else if together > 1 {
+                self.perform_together(&execution, &rest[..together]).await
+            } else if prepared.fill(&mut self.app, &execution, first) {
+                let next;
+                (next, failed) = self.perform_pass(&execution, first, &mut prepared).await;
+                next
+            } else {
+                vec![self.perform(&execution, item, None).await]
+            };
+            let mut has_write = false;
+            for (outcome, item) in next.into_iter().zip(rest) {
+                let is_read = is_safe(&item.request.method);
+                let outcome = set_apart(&self.blobs, &self.disk, outcome, is_read).await?;
+                // A large content is not in its answer.
+                was_large |= outcome.as_ref().is_none_or(|it| it.content.is_empty());
+                has_write |= !is_read;
+                outcomes.push(outcome);
+            }
+            when_it_fits(|| log.note(&outcomes[first..])).await?;
+            if has_write {
+                log.require_sync();
+            }
+        }
+        if let Some(tentative) = &mut self.tentative {
+            tentative.discard();
+        }
+        Ok(outcomes)
+    }
+
+    /// What a killed process had noted for a batch. An answer is lost if its long content is, or if
+    /// it is another item's: a batch that was certified meanwhile comes with its calls alone.
+    fn resumed(&self, execution: &Execution, noted: Vec<Outcome>) -> Vec<Outcome> {
+        let usable = |answer: &Answer, item: &ExecutionItem| {
+            let leaf = ResponseLeaf::parse(&String::from_utf8_lossy(&answer.leaf));
+            leaf.is_ok_and(|leaf| leaf.index == item.place.index)
+                && answer
+                    .blob()
+                    .is_none_or(|blob| self.blobs.keep_again(&blob))
+        };
+        let outcomes = noted.into_iter().zip(&execution.items);
+        let checked = outcomes.map(|(outcome, item)| match outcome {
+            Some(answer) if !usable(&answer, item) => None,
+            outcome => outcome,
+        });
+        let outcomes: Vec<_> = checked.collect();
+        // Rule 91: a response from before the restart becomes a vote too.
+        let mut items = execution.items[..outcomes.len()].iter().rev();
+        if let Some(call) = items.find_map(ordinal) {
+            self.rebuilder.conduct().tell(Event::Voted(call));
+        }
+        outcomes
+    }
+
+    /// Runs prepared calls, from the item at `first` on. Returns their outcomes, and the attempt at
+    /// the next item if that has failed.
+    async fn perform_pass(
+        &mut self,
+        execution: &Execution,
+        first: usize,
+        prepared: &mut Prepared,
+    ) -> (Vec<Outcome>, Option<Attempt>) {
+        let number = |position: usize| ordinal(&execution.items[position]).unwrap_or_default();
+        let Some(instance) = self.rebuilder.bring_to(&mut self.app, number(first)).await else {
+            return (vec![None], None);
+        };
+        let last = self.rebuilder.last_unnoted_call(&self.app);
+        let (disk, mut measured) = (&self.disk, Instant::now());
+        let goes_on = |ordinal| {
+            let is_due = measured.elapsed() >= disk.call_interval();
+            if is_due {
+                measured = Instant::now();
+            }
+            ordinal < last && (!is_due || disk.fits_call())
+        };
+        let batch = (execution, Occasion::of(execution, &*self.history));
+        let sent = prepared
+            .send(&mut self.app, batch, &instance, goes_on)
+            .await;
+        let mut outcomes = Vec::with_capacity(sent.len());
+        for (position, Sent { base, result }) in (first..).zip(sent) {
+            if result.is_err() {
+                return (outcomes, Some((instance, result)));
+            }
+            let item = &execution.items[position];
+            let concluded = self.conclude(item, &base, instance.clone(), number(position), result);
+            outcomes.push(concluded.await.flatten());
+        }
+        (outcomes, None)
+    }
+
+    /// Runs one item, of which the first attempt may have been `made`.
+    async fn perform(
+        &mut self,
+        execution: &Execution,
+        item: &ExecutionItem,
+        mut made: Option<Attempt>,
+    ) -> Outcome {
+        let place = item.place;
+        let responder = &self.app.rules(place).responder;
+        let ordinal = match item.judgement {
+            Judgement::Call(ordinal) => ordinal,
+            Judgement::Reused(sequence, index) => {
+                return Some(responder.reused(place, &item.request, (sequence, index)));
+            }
+            Judgement::Late => return Some(responder.late(place, &item.request)),
+        };
+        let base = match responder.admit(place, &item.request) {
+            Ok(base) => base,
+            Err(answer) => {
+                self.rebuilder.skip(ordinal);
+                return Some(*answer);
+            }
+        };
+        let (mut attempts, occasion) = (0, Occasion::of(execution, &*self.history));
+        while attempts < MAX_ATTEMPTS {
+            let (instance, held) = if let Some((instance, result)) = made.take() {
+                (instance, Some(result))
+            } else {
+                let instance = self.rebuilder.bring_to(&mut self.app, ordinal).await?;
+                let tentative = self.tentative.as_mut();
+                let held = tentative.and_then(|it| it.take(&instance, ordinal, &self.blobs));
+                (instance, held)
+            };
+            let call = OrderedCall {
+                batch: execution,
+                item,
+                ordinal,
+            };
+            let health = self.rebuilder.health();
+            let result = if let Some(result) = held {
+                result
+            } else {
+                match self.app.begin_when_readable(call, occasion, health).await {
+                    Ok(Some(request)) => self.app.call(request, &instance, ordinal).await,
+                    Ok(None) => break,
+                    // The call is not skipped: the app lacks it until a replay or a snapshot has it.
+                    Err(_) if self.history.last_certified() >= execution.sequence => return None,
+                    Err(_) => continue,
+                }
+            };
+            // Only an app that is rebuilt by replay may not be sent a call again. For the others a
+            // second attempt tells a handler that throws from a connection that was closing.
+            let repeatable = !self.app.kind().is_replayed() && attempts == 0;
+            if repeatable && self.may_be_accident(&result) {
+                self.rebuilder.forget_state();
+                attempts += 1;
+                continue;
+            }
+            let result = self.rebuilder.unless_unfinished(&self.app, result).await;
+            let counts = !result.as_ref().is_err_and(CallFailure::is_blameless);
+            match self.conclude(item, &base, instance, ordinal, result).await {
+                Some(outcome) => return outcome,
+                None => attempts += usize::from(counts && self.rebuilder.is_in_doubt()),
+            }
+        }
+        self.rebuilder.abandon(ordinal);
+        None
+    }
+
+    /// Whether the connection of the last call, and not its handler, may have caused this result.
+    const fn may_be_accident(&self, result: &CallResult) -> bool {
+        match result {
+            Err(CallFailure::Dropped) => true,
+            Err(CallFailure::Unreadable(_)) => self.app.has_failed_on_reuse(),
+            _ => false,
+        }
+    }
+
+    /// What a call's result means; `None` when it is to be sent again.
+    async fn conclude(
+        &mut self,
+        item: &ExecutionItem,
+        base: &RequestBase,
+        instance: Instance,
+        ordinal: u64,
+        result: CallResult,
+    ) -> Option<Outcome> {
+        let result = result.map(|it| interposed(it, &*self.interposer));
+        if let Some((drift, telemetry)) = self.app.drift_of(ordinal).zip(self.telemetry.as_ref()) {
+            telemetry.note_drift(item.place.sequence.0, item.place.index, drift);
+        }
+        match self.app.answer(item, base, ordinal, result) {
+            Ok(answer) => {
+                if self.app.kind() == StateKind::Durable && is_write(item) && is_failure(&answer) {
+                    self.rebuilder.note_failed_write(ordinal);
+                }
+                self.rebuilder.set_applied(instance, ordinal);
+                Some(Some(answer))
+            }
+            Err(failure) => {
+                tracing::warn!(ordinal, %failure, "a call to the app failed");
+                if failure.is_lost_answer() || matches!(failure, CallFailure::Unstored(_)) {
+                    self.rebuilder.set_applied(instance, ordinal);
+                    return Some(None);
+                }
+                if matches!(failure, CallFailure::Late) {
+                    self.rebuilder.note_late_call();
+                    return Some(None);
+                }
+                let safe = is_safe(&item.request.method);
+                self.rebuilder
+                    .call_failed(&mut self.app, instance, ordinal, safe, &failure)
+                    .await;
+                let is_lost = match failure {
+                    // A stateless app can neither undo a write, nor recognize a second attempt.
+                    CallFailure::OnReuse | CallFailure::WithoutOutcome => {
+                        !safe && self.app.kind() == StateKind::None
+                    }
+                    _ => matches!(failure, CallFailure::TimedOut),
+                };
+                is_lost.then_some(None)
+            }
+        }
+    }
+
+    /// Runs consecutive safe items at once; those that fail are then run one by one.
+    async fn perform_together(
+        &mut self,
+        execution: &Execution,
+        items: &[ExecutionItem],
+    ) -> Vec<Outcome> {
+        let first = items.iter().find_map(ordinal).unwrap_or_default();
+        let Some(instance) = self.rebuilder.bring_to(&mut self.app, first).await else {
+            return vec![None; items.len()];
+        };
+        let occasion = Occasion::of(execution, &*self.history);
+        let calls = self
+            .app
+            .call_together(execution, items, &instance, occasion);
+        let results = calls.await;
+        let mut outcomes = Vec::with_capacity(items.len());
+        for (item, result) in items.iter().zip(results) {
+            let number = ordinal(item).unwrap_or_default();
+            let base = self
+                .app
+                .rules(item.place)
+                .responder
+                .admit(item.place, &item.request);
+            let concluded = match (result, base) {
+                (Some(result), Ok(base)) if self.rebuilder.applied().is_some() => {
+                    self.conclude(item, &base, instance.clone(), number, result)
+                        .await
+                }
+                _ => None,
+            };
+            let outcome = match concluded {
+                Some(outcome) => outcome,
+                None => self.perform(execution, item, None).await,
+            };
+            outcomes.push(set_read_apart(&self.blobs, &self.disk, outcome).await);
+        }
+        outcomes
+    }
+}

@@ -1,0 +1,197 @@
+//! Rules 89 and 93: records that the app was outvoted. The app keeps voting, and an opposed
+//! `Memory` or `Durable` app is rebuilt when its replica's turn comes.
+
+use std::collections::VecDeque;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use byzantine_base::telemetry::unix_milliseconds;
+use byzantine_consensus::{Answer, Execution, Outcome, Sequence};
+use byzantine_recovery::differences::Event;
+use byzantine_store::conduct::SharedConduct;
+use byzantine_store::versions::{FAILED_IN_DISPUTE, OUTVOTED};
+
+use super::Rebuilder;
+use super::strategy::Strategy;
+use crate::app::app_state::AppState;
+use crate::app::caller::Caller;
+use crate::ordinal;
+use crate::replay::check::is_write;
+
+/// How long the members get to void a write that a quorum of them has skipped.
+const TIME_TO_VOID: Duration = Duration::from_secs(10);
+
+/// The evidence that the running app's state is wrong.
+pub(crate) struct Doubts {
+    /// Set if the app was outvoted. For a `Directory` app, this is stored in its serving record
+    /// instead.
+    outvoted: Mark,
+    /// Set if the app has answered a write with a 5xx, and f+1 members have not.
+    failed: Mark,
+    /// Since when the app has lacked a write that is not void.
+    lacks_since: Option<Instant>,
+    /// The app's responses to inherited writes, by batch and call, until the ledger has the batch.
+    inherited: VecDeque<(Sequence, Vec<(u64, Answer)>)>,
+}
+
+impl Doubts {
+    /// Loads the marks from the directory that contains the file `beside`.
+    pub(crate) fn open(beside: &Path) -> Self {
+        Self {
+            outvoted: Mark::open(beside.with_file_name(OUTVOTED)),
+            failed: Mark::open(beside.with_file_name(FAILED_IN_DISPUTE)),
+            lacks_since: None,
+            inherited: VecDeque::new(),
+        }
+    }
+}
+
+/// A flag that is stored as an empty file, so that it survives a restart of the sidecar.
+struct Mark {
+    file: PathBuf,
+    is_set: bool,
+}
+
+impl Mark {
+    fn open(file: PathBuf) -> Self {
+        let is_set = file.exists();
+        Self { file, is_set }
+    }
+
+    /// Sets the flag in memory. Returns true if its value has changed.
+    const fn set(&mut self, is_set: bool) -> bool {
+        std::mem::replace(&mut self.is_set, is_set) != is_set
+    }
+
+    fn store(&self) {
+        let stored = if self.is_set {
+            byzantine_files::write_atomically(&self.file, &[])
+        } else {
+            byzantine_files::remove_all(&self.file)
+        };
+        if let Err(error) = stored {
+            tracing::warn!(%error, "cannot record how the app has differed; check the disk");
+        }
+    }
+}
+
+impl Rebuilder {
+    pub(crate) fn conduct(&self) -> &SharedConduct {
+        self.tracker.snapshots.conduct()
+    }
+
+    /// Applies the marks that an earlier sidecar process has stored. `last_call` is the last call
+    /// in the ledger at startup.
+    pub(crate) fn recall_outvoted(&self, last_call: u64) {
+        if self.doubts.outvoted.is_set {
+            self.conduct().tell(Event::Restarted(last_call.max(1)));
+        }
+        if self.doubts.failed.is_set {
+            self.conduct().tell(Event::Failed(last_call));
+        }
+    }
+
+    /// The positions and ordinals of the batch's inherited writes: those that were ordered before
+    /// this sidecar process first ran an uncertified batch without abstaining (rule 89).
+    pub(crate) fn inherited_writes(&self, batch: &Execution) -> Vec<(usize, u64)> {
+        if !self.conduct().is_active() || matches!(self.strategy, Strategy::Stateless) {
+            return Vec::new();
+        }
+        let conduct = self.conduct().conduct();
+        let writes = batch.items.iter().enumerate().filter(|it| is_write(it.1));
+        let calls = writes.filter_map(|(position, it)| Some((position, ordinal(it)?)));
+        calls.filter(|it| conduct.has_inherited(it.1)).collect()
+    }
+
+    /// Keeps the responses to [`Self::inherited_writes`] until they can be checked.
+    pub(crate) fn note_inherited(
+        &mut self,
+        batch: Sequence,
+        writes: Vec<(usize, u64)>,
+        outcomes: &[Outcome],
+    ) {
+        let answer =
+            |(position, call): (usize, u64)| Some((call, outcomes.get(position)?.clone()?));
+        let answers: Vec<_> = writes.into_iter().filter_map(answer).collect();
+        if !answers.is_empty() {
+            self.doubts.inherited.push_back((batch, answers));
+        }
+    }
+
+    /// Rule 89: discards the app's state if it was outvoted on an inherited write. The driver
+    /// cannot detect that, because a guest's driver ends with its configuration, possibly before
+    /// the app has run the last batches.
+    async fn check_inherited(&mut self, app: &mut Caller) {
+        while let Some((batch, answers)) = self.doubts.inherited.front() {
+            let batch = *batch;
+            let Some(is_outvoted) = self.tracker.replayer.contradicts(batch, answers).await else {
+                return;
+            };
+            self.doubts.inherited.pop_front();
+            if is_outvoted {
+                self.diverged(app, batch).await;
+            }
+        }
+    }
+
+    /// Records whether the app was outvoted, and rebuilds an opposed app whose turn has come. Call
+    /// this between two batches.
+    pub(crate) async fn review_conduct(&mut self, app: &mut Caller) {
+        self.check_inherited(app).await;
+        let (is_outvoted, is_opposed) = {
+            let conduct = self.conduct().conduct();
+            (conduct.is_outvoted(), conduct.opposed().is_some())
+        };
+        // During a rebuild, the serving record describes the new files, not the outvoted app.
+        let is_due = self.strategy.points().is_none()
+            || (self.applied().is_some() && app.serving().has_served());
+        if !is_due {
+            self.doubts.outvoted.is_set = false;
+        } else if self.doubts.outvoted.set(is_outvoted) {
+            match self.strategy {
+                Strategy::Stateless => {}
+                Strategy::Directory(_) if is_outvoted => app.serving().note_outvoted(),
+                Strategy::Directory(_) => app.serving().note_agreed(),
+                Strategy::Memory(_) | Strategy::Durable(_) => self.doubts.outvoted.store(),
+            }
+        }
+        if !matches!(self.strategy, Strategy::Memory(_) | Strategy::Durable(_)) {
+            return;
+        }
+        let has_failed = self.conduct().conduct().has_failed_write();
+        if self.applied().is_some() && self.doubts.failed.set(has_failed) {
+            self.doubts.failed.store();
+        }
+        if is_opposed {
+            self.rebuild_in_turn(app).await;
+        }
+    }
+
+    /// Rule 93: rebuilds an opposed app if it is this member's turn. The rebuild also sends the
+    /// calls that the app has skipped, because other replicas' apps may have executed them.
+    async fn rebuild_in_turn(&mut self, app: &mut Caller) {
+        let AppState::Current { instance, .. } = &self.tracker.state else {
+            return;
+        };
+        let since = self.doubts.lacks_since.unwrap_or_else(Instant::now);
+        self.doubts.lacks_since = self
+            .tracker
+            .replayer
+            .has_done_without()
+            .await
+            .then_some(since);
+        let has_waited = |it: Instant| it.elapsed() >= TIME_TO_VOID;
+        let lacks = self.doubts.lacks_since.is_some_and(has_waited);
+        self.conduct().tell(Event::Lacks(lacks));
+        if self.conduct().take_turn(unix_milliseconds()) {
+            tracing::warn!(
+                "other replicas gave other responses than this app; it is its turn to be rebuilt"
+            );
+            let instance = Some(instance.clone());
+            self.strategy
+                .discard(&mut self.tracker, app, instance, 1)
+                .await;
+            self.doubts.lacks_since = None;
+        }
+    }
+}

@@ -1,0 +1,690 @@
+//! Sends an app the calls that its state lacks, and checks its responses.
+//!
+//! The [`Planner`] decides. This module reads the log, calls the app and stores the markers for it.
+
+pub(super) mod check;
+mod declared;
+mod markers;
+mod voids;
+mod waiting;
+
+use std::ops::Range;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use byzantine_base::config::StateKind;
+use byzantine_base::config::limits::REPLAYED_BATCHES;
+use byzantine_base::error::LedgerError;
+use byzantine_base::message::legacy::migrated::migrated_base;
+use byzantine_base::message::void_vote::is_vote;
+use byzantine_base::runtime::tasks::run_blocking;
+use byzantine_base::telemetry::status::{ReplayDifferences, ReplayProgress};
+use byzantine_config::ReadPaths;
+use byzantine_consensus::limits::BLOB_BYTES;
+use byzantine_consensus::{Answer, Execution, ExecutionItem, OutcallVote, Sequence};
+use byzantine_determinism::Drift;
+use byzantine_recovery::differences;
+use byzantine_recovery::replay::{
+    Call, Difference, End, Event, Kind, Planner, Reason, Remedy, Step,
+};
+use byzantine_store::blobs::BlobStore;
+use byzantine_store::ledger::History;
+use byzantine_store::snapshots::{Snapshots, Stored};
+use byzantine_store::void_log::position;
+use check::{Expected, Finding, certified, difference, is_failure, is_write};
+use declared::Declared;
+use markers::Markers;
+pub(super) use voids::Voids;
+pub(super) use waiting::Waited;
+
+use super::app::app_state::AppState;
+use super::app::caller::{Caller, OrderedCall};
+use super::app::failure::{CallFailure, ReplayError};
+use super::app::health::Health;
+use super::app::instance::Instance;
+use super::app::pass::{Prepared, Sent};
+use super::app::stamp::ordinal;
+use super::determinism::Occasion;
+
+/// How long an app may take to exit after it has dropped a connection.
+const SLOW_EXIT: Duration = Duration::from_secs(3);
+
+/// How often the progress of a replay is logged.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+/// How often it is published within one percent. That wakes other threads.
+const PUBLISH_INTERVAL: Duration = Duration::from_millis(20);
+
+/// When the progress of a replay was last made known.
+struct Reported {
+    logged: Instant,
+    published: Option<Instant>,
+}
+
+/// Replays calls.
+pub(super) struct Replayer {
+    history: Arc<dyn History>,
+    blobs: Arc<BlobStore>,
+    snapshots: Arc<Snapshots>,
+    kind: StateKind,
+    planner: Planner<Instance>,
+    /// The moment from which the planner's time counts.
+    began: Instant,
+    markers: Markers,
+    /// The differences of the running instance that have not stopped it.
+    differences: Option<ReplayDifferences>,
+    /// Without it, no call is void.
+    voids: Option<Voids>,
+    read_paths: ReadPaths,
+    /// Whether one of the differences is at such a path.
+    has_declared_difference: bool,
+    /// The last write whose certified response the app must repeat.
+    owed: u64,
+}
+
+/// One replay: the app, and how far to bring it.
+pub(super) struct Replay<'a> {
+    pub(super) app: &'a mut Caller,
+    pub(super) instance: &'a Instance,
+    pub(super) state: &'a mut AppState,
+    pub(super) health: &'a mut Health,
+    pub(super) calls: Range<u64>,
+    /// Later batches have been handed over, but it is not their turn yet.
+    pub(super) last_batch: Sequence,
+    /// The last call that is known, by which progress is measured.
+    pub(super) due: u64,
+}
+
+/// A call of a replay.
+#[derive(Clone, Copy)]
+struct Replayed<'a> {
+    ordered: OrderedCall<'a>,
+    planned: Call,
+    expected: Option<&'a Expected<'a>>,
+}
+
+impl Replayer {
+    /// `skipped` is the file of the skipped calls.
+    pub(super) fn new(
+        history: Arc<dyn History>,
+        blobs: Arc<BlobStore>,
+        snapshots: Arc<Snapshots>,
+        kind: StateKind,
+        skipped: PathBuf,
+    ) -> Self {
+        let markers = Markers::new(skipped);
+        Self {
+            history,
+            blobs,
+            snapshots,
+            kind,
+            planner: Planner::new(!kind.is_replayed(), markers.skipped()),
+            began: Instant::now(),
+            markers,
+            differences: None,
+            voids: None,
+            read_paths: ReadPaths::default(),
+            has_declared_difference: false,
+            owed: u64::MAX,
+        }
+    }
+
+    pub(super) fn set_read_paths(&mut self, paths: ReadPaths) {
+        self.read_paths = paths;
+    }
+
+    /// Rule 92: an app that gives another response to a later write only counts as outvoted.
+    pub(super) const fn set_owed(&mut self, call: u64) {
+        self.owed = call;
+    }
+
+    pub(super) const fn planner(&self) -> &Planner<Instance> {
+        &self.planner
+    }
+
+    /// Lets the planner decide, and stores what the next process must know of that.
+    pub(super) fn plan<T>(&mut self, decide: impl FnOnce(&mut Planner<Instance>) -> T) -> T {
+        let decision = decide(&mut self.planner);
+        if let Some(ordinal) = self.planner.take_abandoned() {
+            tracing::warn!(
+                ordinal,
+                "the app crashed on a call or did not respond to it; replays will skip it"
+            );
+        }
+        if let Some(skipped) = self.planner.take_unstored() {
+            self.markers.set_skipped(skipped);
+        }
+        decision
+    }
+
+    pub(super) fn observe(&mut self, event: Event) {
+        let now = self.began.elapsed();
+        self.plan(|it| it.observe(event, now));
+    }
+
+    /// Forgets the differences of earlier replays: a new instance starts from the beginning.
+    pub(super) fn start_over(&mut self, health: &mut Health) {
+        self.observe(Event::Rebuilding);
+        (self.differences, self.has_declared_difference) = (None, false);
+        health.set_differences(None);
+    }
+
+    /// The mismatch of an earlier replay, if a durable app has stored that call.
+    pub(super) async fn stored_mismatch(&self, applied: u64) -> Option<String> {
+        let (call, finding) = self.markers.mismatch()?;
+        let is_stored = self.planner.is_strict() && applied >= call;
+        if is_stored && self.is_declared_since(call, &finding).await != Some(true) {
+            return Some(finding);
+        }
+        self.markers.clear_mismatch();
+        None
+    }
+
+    /// Whether the replay that made a stored finding would now continue.
+    async fn is_declared_since(&self, call: u64, finding: &str) -> Option<bool> {
+        let sequence = self.batch_of(call).await.ok()?;
+        let batch = self.read_history(sequence, 1).await.ok()?.pop()?;
+        let item = batch.items.iter().find(|it| ordinal(it) == Some(call))?;
+        let is_tolerable = check::has_kept_status(finding, item);
+        let declared = Declared::of(&self.read_paths, item, &self.blobs, is_tolerable);
+        Some(matches!(declared, Declared::Read))
+    }
+
+    /// Another mark keeps that data out of use now.
+    pub(super) fn forget_stored_mismatch(&self) {
+        self.markers.clear_mismatch();
+    }
+
+    /// Sends the calls, and records in the state how far that went.
+    pub(super) async fn run(&mut self, mut replay: Replay<'_>) -> Result<(), ReplayError> {
+        self.observe(Event::Replaying);
+        if replay.calls.is_empty() {
+            return Ok(());
+        }
+        let mut reported = Reported {
+            logged: Instant::now(),
+            published: None,
+        };
+        let mut sequence = self.batch_of(replay.calls.start).await?;
+        let applied = replay.calls.start - 1;
+        self.prepare_voids(sequence, applied, replay.health).await?;
+        while sequence <= replay.last_batch {
+            let mut batches = self.read_history(sequence, REPLAYED_BATCHES).await?;
+            batches.retain(|batch| batch.sequence <= replay.last_batch);
+            let Some(last) = batches.last() else { break };
+            sequence = last.sequence.next();
+            for batch in &batches {
+                self.replay_batch(&mut replay, batch, &mut reported).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn replay_batch(
+        &mut self,
+        replay: &mut Replay<'_>,
+        batch: &Execution,
+        reported: &mut Reported,
+    ) -> Result<(), ReplayError> {
+        let indices = 0..batch.items.len();
+        let responses: Vec<_> = indices.map(|it| Expected::of(batch, it)).collect();
+        let (mut prepared, has_watcher) = (Prepared::default(), replay.app.has_watcher());
+        let occasion = Occasion::of(batch, &*self.history);
+        for (index, item) in batch.items.iter().enumerate() {
+            let Some(ordinal) = ordinal(item).filter(|it| replay.calls.contains(it)) else {
+                continue;
+            };
+            if replay.app.is_for_reader(item) {
+                let missed = differences::Event::Missed(ordinal);
+                self.snapshots.conduct().tell(missed);
+                replay.state.set_applied(replay.instance.clone(), ordinal);
+                self.pause_after(replay, item, ordinal).await?;
+                continue;
+            }
+            let expected = responses[index].as_ref();
+            let certified = certified(replay.app, batch, index, expected);
+            let call = Replayed {
+                ordered: OrderedCall {
+                    batch,
+                    item,
+                    ordinal,
+                },
+                planned: Call::new(ordinal, position(item), self.kind_of(item), certified),
+                expected,
+            };
+            if self.sends(replay.health, call)? {
+                replay.report_progress(ordinal, reported);
+                // If any call is prepared, this one is the first.
+                prepared.fill(replay.app, batch, index);
+                let sent = prepared.send_next(replay.app, occasion, replay.instance, has_watcher);
+                match sent.await {
+                    Some((_, sent)) => self.check(replay, call, sent).await?,
+                    None => self.replay_call(replay, call).await?,
+                }
+            }
+            replay.state.set_applied(replay.instance.clone(), ordinal);
+            self.pause_after(replay, item, ordinal).await?;
+        }
+        Ok(())
+    }
+
+    fn kind_of(&self, item: &ExecutionItem) -> Kind {
+        match item {
+            _ if self.is_void(item) => Kind::Void,
+            _ if is_vote(&item.request) => Kind::Vote,
+            _ if OutcallVote::claimed_by(&item.request).is_some() => Kind::Vote,
+            _ if is_write(item) => Kind::Write,
+            _ => Kind::Read,
+        }
+    }
+
+    /// Asks the planner whether the app gets this call.
+    fn sends(&mut self, health: &mut Health, call: Replayed<'_>) -> Result<bool, ReplayError> {
+        let OrderedCall { item, ordinal, .. } = call.ordered;
+        let (snapshots, counts_votes) = (Arc::clone(&self.snapshots), self.voids.is_some());
+        // A replica that loads a snapshot with the write would keep it.
+        let is_older = |it: &Stored| it.manifest.ordinal < ordinal;
+        let may_be_voided = || counts_votes && snapshots.newest_first().iter().all(is_older);
+        let step = self.plan(|it| it.next(&call.planned, may_be_voided));
+        match step {
+            Step::Stop(harm, remedy) => {
+                self.found(health, item, check::harm(harm), Some(remedy))?;
+            }
+            Step::Skip(Reason::Lost(harm)) => self.found(health, item, check::harm(harm), None)?,
+            Step::Skip(Reason::Failed) => {
+                tracing::warn!(ordinal, "the replay omits a write that had failed");
+            }
+            _ => {}
+        }
+        Ok(step == Step::Send)
+    }
+
+    /// Gives the app time to exit or hang, if this call is among the suspects.
+    async fn pause_after(
+        &mut self,
+        replay: &Replay<'_>,
+        item: &ExecutionItem,
+        ordinal: u64,
+    ) -> Result<(), ReplayError> {
+        let Some((pause, end)) = self.planner.pause_after(ordinal) else {
+            return Ok(());
+        };
+        let (app, place) = (&*replay.app, item.place);
+        replay.health.rebuilding(format!(
+            "Checking that the app survives request {}.{}.",
+            place.sequence, place.index
+        ));
+        let survives = app
+            .client()
+            .survives(app.instances(), replay.instance, pause);
+        if !survives.await {
+            return Err(CallFailure::InstanceChanged.into());
+        }
+        if end == End::Hang && app.prober().hangs().await {
+            return Err(CallFailure::Hung.into());
+        }
+        self.observe(Event::Survived(pause));
+        Ok(())
+    }
+
+    const fn finding<'a>(&self, item: &'a ExecutionItem, how: &'a str) -> Finding<'a> {
+        let is_new_version = self.planner.is_new_version();
+        Finding {
+            item,
+            how,
+            is_new_version,
+            drift: None,
+        }
+    }
+
+    /// Makes known that the replay of a call went as `how` says. With a remedy, the replay ends.
+    fn found(
+        &mut self,
+        health: &mut Health,
+        item: &ExecutionItem,
+        how: &str,
+        remedy: Option<Remedy>,
+    ) -> Result<(), ReplayError> {
+        self.act_on(health, &self.finding(item, how), remedy)
+    }
+
+    fn act_on(
+        &mut self,
+        health: &mut Health,
+        finding: &Finding<'_>,
+        remedy: Option<Remedy>,
+    ) -> Result<(), ReplayError> {
+        if let Some(call) = ordinal(finding.item) {
+            self.snapshots
+                .conduct()
+                .tell(differences::Event::Missed(call));
+        }
+        let detail = match remedy {
+            Some(Remedy::Void) => {
+                self.offer_void(finding.item);
+                finding.blocked(self.kind)
+            }
+            Some(Remedy::Correction) => finding.unexplained(self.kind).into(),
+            Some(Remedy::Repair(first)) => {
+                let detail = finding.rejected(self.kind);
+                if self.kind == StateKind::Durable {
+                    self.markers.set_mismatch(first, &detail);
+                }
+                detail.into()
+            }
+            _ => {
+                self.report(health, finding.explained());
+                finding.how.into()
+            }
+        };
+        remedy.map_or(Ok(()), |_| Err(ReplayError::Mismatch(detail)))
+    }
+
+    fn report(&mut self, health: &mut Health, found: String) {
+        check::report(&mut self.differences, found);
+        health.set_differences(self.differences.clone());
+    }
+
+    async fn replay_call(
+        &mut self,
+        replay: &mut Replay<'_>,
+        call: Replayed<'_>,
+    ) -> Result<(), ReplayError> {
+        let (batch, item, expected) = (call.ordered.batch, call.ordered.item, call.expected);
+        let responder = &replay.app.rules(item.place).responder;
+        let admitted = || responder.admit(item.place, &item.request);
+        let base = match migrated_base(batch, item).map_or_else(admitted, Ok) {
+            Ok(base) => base,
+            Err(refusal) if expected.is_none_or(|it| it.is_met_by(&refusal)) => return Ok(()),
+            Err(_) => {
+                let how = "was refused by this sidecar, whose `http` settings differ from the \
+                           other replicas'";
+                let remedy = self.plan(|it| it.judge(&call.planned, Difference::Refused));
+                return self.found(replay.health, item, how, remedy);
+            }
+        };
+        let (app, occasion) = (&mut *replay.app, Occasion::of(batch, &*self.history));
+        let request = app
+            .begin_when_readable(call.ordered, occasion, replay.health)
+            .await;
+        let Some(request) = request.map_err(|_| ReplayError::MissingBody(batch.sequence))? else {
+            return Ok(());
+        };
+        let result = app
+            .call(request, replay.instance, call.ordered.ordinal)
+            .await;
+        self.check(replay, call, Sent { base, result }).await
+    }
+
+    /// Tells the planner what came of a replayed call.
+    async fn check(
+        &mut self,
+        replay: &mut Replay<'_>,
+        call: Replayed<'_>,
+        Sent { base, result }: Sent,
+    ) -> Result<(), ReplayError> {
+        let OrderedCall { item, ordinal, .. } = call.ordered;
+        self.snapshots.note_replayed();
+        let result = match result {
+            Err(CallFailure::Late) => self.wait_for(replay, item).await?,
+            Err(failure)
+                if replay.app.has_failed_on_reuse()
+                    && !self.planner.tolerates_failure_on_reuse(&call.planned) =>
+            {
+                return Err(failure.into());
+            }
+            result => result,
+        };
+        let answer = match result {
+            // It may be an accident, such as a worker process that died, so it is tried again.
+            Err(CallFailure::Dropped) if self.planner.requires(&call.planned) => {
+                Err(CallFailure::Dropped)
+            }
+            result => replay.app.answer(item, &base, ordinal, result),
+        };
+        match answer {
+            Ok(answer) => {
+                let now = Some(self.began.elapsed());
+                self.planner.responded(replay.instance, ordinal, now);
+                let is_disputed = call.ordered.batch.recorded.is_some() && call.expected.is_none();
+                if is_disputed && is_write(item) && is_failure(&answer) {
+                    let failed = differences::Event::FailedAgain(ordinal);
+                    self.snapshots.conduct().tell(failed);
+                }
+                self.compare(replay.health, call, &answer, replay.app.drift_of(ordinal))?;
+                self.watch_for_exit(replay, ordinal).await
+            }
+            Err(CallFailure::Late) => Ok(()),
+            // The app has closed a connection that cut its response off, but we have closed that of
+            // a slow stream, which may have stopped the handler.
+            Err(failure @ CallFailure::SlowStream) if self.planner.requires(&call.planned) => {
+                self.observe(Event::Failed(ordinal));
+                Err(failure.into())
+            }
+            Err(failure) if failure.is_lost_answer() => {
+                self.pass_unchecked(replay.instance, call);
+                Ok(())
+            }
+            Err(failure) => {
+                self.note_failure(ordinal, &failure);
+                Err(failure.into())
+            }
+        }
+    }
+
+    /// The app has executed a call whose answer is lost. That is no difference, and confirms nothing.
+    fn pass_unchecked(&mut self, instance: &Instance, call: Replayed<'_>) {
+        let now = Some(self.began.elapsed());
+        self.planner.responded(instance, call.ordered.ordinal, now);
+        if call.expected.is_some() {
+            self.plan(|it| it.judge(&call.planned, Difference::Excused));
+            let missed = differences::Event::Missed(call.ordered.ordinal);
+            self.snapshots.conduct().tell(missed);
+        }
+    }
+
+    fn compare(
+        &mut self,
+        health: &mut Health,
+        call: Replayed<'_>,
+        answer: &Answer,
+        drift: Option<Drift>,
+    ) -> Result<(), ReplayError> {
+        let Some(expected) = call.expected.filter(|it| !it.is_met_by(answer)) else {
+            return Ok(());
+        };
+        let OrderedCall { item, ordinal, .. } = call.ordered;
+        if ordinal > self.owed && !self.planner.is_new_version() {
+            self.plan(|it| it.judge(&call.planned, Difference::Excused));
+            let outvoted = differences::Event::Outvoted(ordinal);
+            self.snapshots.conduct().tell(outvoted);
+            return Ok(());
+        }
+        let how = difference(answer, &self.with_content(expected.answer));
+        let difference = match answer {
+            _ if self.is_excused(item, ordinal) => Difference::Excused,
+            _ if is_failure(answer) => Difference::Failure,
+            _ => Difference::Success,
+        };
+        let is_tolerable = expected.tolerates(answer);
+        let declared = Declared::of(&self.read_paths, item, &self.blobs, is_tolerable);
+        let judged = match declared {
+            Declared::Read => call.planned.as_read(),
+            _ => call.planned,
+        };
+        let remedy = self.plan(|it| it.judge(&judged, difference));
+        if difference == Difference::Excused {
+            self.report(health, self.finding(item, &how).excused());
+            return Ok(());
+        }
+        let how = match remedy {
+            None | Some(Remedy::Repair(_)) => {
+                declared.explain(how, expected.status(), remedy.is_some())
+            }
+            _ => how,
+        };
+        let finding = Finding {
+            drift,
+            ..self.finding(item, &how)
+        };
+        // An earlier difference in a harmless read must not hide this one.
+        if matches!((declared, remedy), (Declared::Read, None))
+            && !std::mem::replace(&mut self.has_declared_difference, true)
+            && self.differences.is_some()
+        {
+            check::log(&finding.explained());
+        }
+        self.act_on(health, &finding, remedy)
+    }
+
+    /// An answer with its long content, as far as that can be read: it only makes a message exact.
+    fn with_content(&self, answer: &Answer) -> Answer {
+        let short = answer.blob().filter(|it| it.length <= BLOB_BYTES as u64);
+        let long = short.and_then(|blob| self.blobs.read(&blob).ok());
+        Answer {
+            content: long.unwrap_or_else(|| answer.content.clone()),
+            ..answer.clone()
+        }
+    }
+
+    /// Records the call whose connection an instance dropped last before it was replaced.
+    pub(super) fn suspect(&mut self, dropped: Option<u64>) {
+        if let Some(call) = dropped {
+            self.observe(Event::Dropped(call));
+        }
+    }
+
+    /// An app may drop a connection and take a while to exit.
+    async fn watch_for_exit(
+        &mut self,
+        replay: &Replay<'_>,
+        ordinal: u64,
+    ) -> Result<(), ReplayError> {
+        let (app, instance) = (&*replay.app, replay.instance);
+        if !app.has_dropped(ordinal) || !self.planner.expects_exit(ordinal) {
+            return Ok(());
+        }
+        let survives = app.client().survives(app.instances(), instance, SLOW_EXIT);
+        if survives.await {
+            return Ok(());
+        }
+        self.observe(Event::Abandoned(ordinal));
+        Err(CallFailure::Dropped.into())
+    }
+
+    /// A call that the app does not survive is skipped, or every rebuild would end there.
+    pub(super) fn note_failure(&mut self, ordinal: u64, failure: &CallFailure) {
+        if matches!(
+            failure,
+            CallFailure::Broken(_)
+                | CallFailure::Dropped
+                | CallFailure::Unfinished(_)
+                | CallFailure::TimedOut
+                | CallFailure::Hung
+        ) {
+            self.observe(Event::Failed(ordinal));
+        }
+    }
+
+    /// Whether the app lacks a write that the others may still acknowledge.
+    pub(super) fn has_unconfirmed(&self) -> bool {
+        self.planner.first_unconfirmed().is_some()
+    }
+
+    /// The first write that was skipped before its certification, and has been acknowledged since.
+    pub(super) async fn wrongly_skipped(&mut self) -> Option<u64> {
+        while let Some((call, sequence)) = self.planner.first_unconfirmed()
+            && sequence <= self.history.last_certified().0
+        {
+            let is_acknowledged = match self.read_history(Sequence(sequence), 1).await {
+                Ok(batches) => {
+                    let batch = batches.first().filter(|it| it.recorded.is_some())?;
+                    let position = batch.items.iter().position(|it| ordinal(it) == Some(call));
+                    position.is_some_and(|it| Expected::of(batch, it).is_some())
+                }
+                // All replicas may have skipped it rightly, so their data is not given up for this.
+                Err(ReplayError::History(LedgerError::Pruned { .. })) => false,
+                Err(_) => return None,
+            };
+            if is_acknowledged {
+                return Some(call);
+            }
+            self.observe(Event::Unacknowledged(call));
+        }
+        None
+    }
+
+    /// Whether one of these responses to calls of a batch is not the certified one. `None` while that
+    /// cannot be known.
+    pub(super) async fn contradicts(
+        &self,
+        batch: Sequence,
+        answers: &[(u64, Answer)],
+    ) -> Option<bool> {
+        if batch > self.history.last_certified() {
+            return None;
+        }
+        let batches = match self.read_history(batch, 1).await {
+            // A snapshot has passed the batch, and the app's next one is compared with others.
+            Err(ReplayError::History(LedgerError::Pruned { .. })) => return Some(false),
+            read => read.ok()?,
+        };
+        let batch = batches.first()?;
+        let differs = |(call, answer): &(u64, Answer)| {
+            let position = batch.items.iter().position(|it| ordinal(it) == Some(*call));
+            let expected = position.and_then(|it| Expected::of(batch, it));
+            expected.is_some_and(|it| !it.is_met_by(answer))
+        };
+        Some(answers.iter().any(differs))
+    }
+
+    /// Whether this batch came from peers with its certificate.
+    pub(super) fn was_fetched(&self, batch: Sequence) -> bool {
+        self.history.was_fetched(batch)
+    }
+
+    /// The first call of a batch.
+    pub(super) async fn first_ordinal(&self, sequence: Sequence) -> u64 {
+        let batches = self.read_history(sequence, 1).await.unwrap_or_default();
+        let items = batches.first().map(|batch| batch.items.iter());
+        items
+            .and_then(|mut items| items.find_map(ordinal))
+            .unwrap_or(1)
+    }
+
+    async fn read_history(
+        &self,
+        from: Sequence,
+        limit: usize,
+    ) -> Result<Vec<Execution>, ReplayError> {
+        let history = Arc::clone(&self.history);
+        Ok(run_blocking(move || history.calls_from(from, limit)).await?)
+    }
+
+    async fn batch_of(&self, ordinal: u64) -> Result<Sequence, ReplayError> {
+        let history = Arc::clone(&self.history);
+        Ok(run_blocking(move || history.batch_of_call(ordinal)).await?)
+    }
+}
+
+impl Replay<'_> {
+    /// Publishes that call `ordinal` is being replayed, and logs it, each from time to time.
+    fn report_progress(&self, ordinal: u64, Reported { logged, published }: &mut Reported) {
+        let end = self.calls.end.min(self.due.max(ordinal) + 1);
+        let (done, total) = (ordinal - self.calls.start, end - self.calls.start);
+        let is_whole_percent = done % total.div_ceil(100) == 0;
+        if !is_whole_percent && published.is_some_and(|it| it.elapsed() < PUBLISH_INTERVAL) {
+            return;
+        }
+        *published = Some(Instant::now());
+        if logged.elapsed() >= LOG_INTERVAL {
+            *logged = Instant::now();
+            tracing::info!(done, total, "replaying calls");
+        }
+        let detail = format!("Replayed {done} of {total} calls.");
+        self.health.publish(detail, |it| {
+            (it.rebuilding, it.replay) = (true, Some(ReplayProgress { done, total }));
+        });
+    }
+}

@@ -1,0 +1,210 @@
+//! The old app version's part in a switch: it hands over its state once for the trial, and again at
+//! the pause.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use byzantine_base::config::StateKind;
+use byzantine_base::runtime::tasks::run_blocking;
+use byzantine_config::Operation;
+use byzantine_consensus::Sequence;
+use byzantine_proof::{Digest, Handover, Switch};
+use byzantine_store::directory_snapshots::RestartPoint;
+use byzantine_store::snapshots::Snapshots;
+
+use super::command::Ordered;
+use crate::Executor;
+use crate::app::instance::Instance;
+use crate::snapshots::take_snapshot;
+use crate::switch_role::{Pause, Reached, Role};
+
+/// The pause before a failed snapshot is tried again.
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// How often the files of a running app are read before their changes count as a failure.
+const EXPORT_ATTEMPTS: usize = 3;
+
+/// The result of a handover, or `None` if the app is not ready for it yet.
+type Given = Option<Result<Reached, String>>;
+
+impl Executor {
+    /// Hands over the app's state if the current role asks for that and it has not been done yet.
+    /// Outside a switch, cleans up after earlier versions instead.
+    pub(crate) async fn hand_over_if_asked(&mut self) {
+        let Some(switching) = &self.switching else {
+            return;
+        };
+        let role = switching.roles.current();
+        if let Some((last, due)) = &switching.last_role
+            && *last == role
+            && due.is_none_or(|due| Instant::now() < due)
+        {
+            return;
+        }
+        let given = match &role {
+            Role::Preparing(switch) => self.prepare(&role, switch).await,
+            Role::Paused(pause) => self.hand_over(&role, pause).await,
+            Role::Serving => {
+                self.tidy_versions().await;
+                None
+            }
+            Role::Trial(_) | Role::Loading(_) | Role::Standby(_) => return,
+        };
+        let switch = role.switch().map(|it| Operation::of_label(&it.version));
+        let due = match &given {
+            // A command that has failed is not run again.
+            Some(_) if switch == Some(Some(Operation::Exec)) => None,
+            None if role != Role::Serving => Some(Instant::now()),
+            Some(Err(_)) => Some(Instant::now() + RETRY_PAUSE),
+            _ => None,
+        };
+        if let Some(switching) = &mut self.switching {
+            switching.report(&role, given);
+            switching.last_role = Some((role, due));
+        }
+    }
+
+    /// Whether the app was stopped for the pause, which has not ended.
+    pub(crate) fn is_resting(&self) -> bool {
+        self.app.kind() == StateKind::Directory
+            && self.rebuilder.is_unknown()
+            && self.switching.as_ref().is_some_and(|switching| {
+                matches!(&switching.last_role, Some((role @ Role::Paused(_), None))
+                    if *role == switching.roles.current())
+            })
+    }
+
+    /// Takes a snapshot for the trial, between two batches. Each replica takes its own.
+    async fn prepare(&mut self, role: &Role, switch: &Switch) -> Given {
+        let (sequence, time) = (
+            self.rebuilder.executing(),
+            self.switching.as_ref()?.ledger.time(),
+        );
+        let command = match self.switching.as_ref()?.command(switch, true) {
+            Ok(Ordered::Awaited) => return None,
+            Ok(ordered) => ordered,
+            Err(why) => return Some(Err(why)),
+        };
+        if switch.handover != Handover::Snapshot {
+            return Some(Ok(Reached {
+                sequence,
+                snapshot: None,
+            }));
+        }
+        let (instance, ordinal) = self.rebuilder.up_to_date(&self.app)?;
+        let point = self.point(sequence, ordinal, time.0);
+        if let Ordered::Command(command) = command {
+            if !self.rebuilder.stop_app(&mut self.app, point).await {
+                return None;
+            }
+            if let Err(why) = self.apply(&command, switch, (role, point)).await {
+                return Some(Err(why));
+            }
+        }
+        Some(self.give(&instance, switch, point).await)
+    }
+
+    /// Rule 46: takes the snapshot of the state at the pause.
+    async fn hand_over(&mut self, role: &Role, pause: &Pause) -> Given {
+        let switching = self.switching.as_ref()?;
+        let reached = |snapshot| Reached {
+            sequence: pause.sequence,
+            snapshot,
+        };
+        let command = match switching.command(&pause.switch, false) {
+            Ok(ordered) => ordered,
+            Err(why) => return Some(Err(why)),
+        };
+        if pause.switch.handover != Handover::Snapshot {
+            return Some(Ok(reached(None)));
+        }
+        if let Some(taken) = self
+            .handover()
+            .ok()
+            .and_then(|it| it.digest_at(pause.sequence))
+        {
+            return Some(Ok(reached(Some(taken))));
+        }
+        let is_behind =
+            switching.ledger.sequence() < pause.sequence || !self.port.executions.is_empty();
+        if is_behind || matches!(command, Ordered::Awaited) {
+            return None;
+        }
+        self.rebuilder.advance(pause.sequence, pause.ordinal);
+        self.rebuilder.catch_up(&mut self.app).await;
+        let current = self.rebuilder.up_to_date(&self.app);
+        let (instance, _) = current.filter(|(_, applied)| *applied == pause.ordinal)?;
+        let point = self.point(pause.sequence, pause.ordinal, pause.time);
+        // The pause is not a restart point in the log, so the old version can continue only after a
+        // rebuild.
+        if !self.rebuilder.stop_app(&mut self.app, point).await {
+            return None;
+        }
+        if let Ordered::Command(command) = command
+            && let Err(why) = self.apply(&command, &pause.switch, (role, point)).await
+        {
+            return Some(Err(why));
+        }
+        Some(self.give(&instance, &pause.switch, point).await)
+    }
+
+    fn point(&mut self, sequence: Sequence, ordinal: u64, time: u64) -> RestartPoint {
+        RestartPoint {
+            sequence,
+            ordinal,
+            time: self.app.inputs().not_before_first_start(time),
+        }
+    }
+
+    async fn give(
+        &self,
+        instance: &Instance,
+        switch: &Switch,
+        point: RestartPoint,
+    ) -> Result<Reached, String> {
+        // Rule 95: in a pod, the base is adopted data, which the version after a purge does not
+        // get. The snapshot must then contain all files.
+        let is_in_pod = self
+            .switching
+            .as_ref()
+            .is_some_and(|it| it.config.enrolment.is_some());
+        let is_whole = is_in_pod && Operation::of_label(&switch.version) == Some(Operation::Purge);
+        let taken = self.snapshot(instance, point, is_whole).await;
+        let digest = taken.map_err(|why| format!("The old version gave no snapshot: {why}."))?;
+        Ok(Reached {
+            sequence: point.sequence,
+            snapshot: Some(digest),
+        })
+    }
+
+    async fn snapshot(
+        &self,
+        instance: &Instance,
+        point: RestartPoint,
+        is_whole: bool,
+    ) -> Result<Digest, String> {
+        let store = self.handover()?;
+        store.clear();
+        let Some(directories) = store.directories().cloned() else {
+            let taken = take_snapshot(&store, &self.app, instance, point).await;
+            return taken.map(|manifest| manifest.digest());
+        };
+        let export = move || {
+            let mut attempts =
+                (1..EXPORT_ATTEMPTS).map(|_| directories.export_with(point, is_whole));
+            attempts
+                .find(Result::is_ok)
+                .unwrap_or_else(|| directories.export_with(point, is_whole))
+        };
+        let summary = run_blocking(export)
+            .await
+            .map_err(|error| error.to_string())?;
+        Ok(summary.digest())
+    }
+
+    fn handover(&self) -> Result<Arc<Snapshots>, String> {
+        let switching = self.switching.as_ref().ok_or("no switch is possible")?;
+        let store = switching.versions.handover(switching.roles.label());
+        store.map_err(|error| error.to_string())
+    }
+}

@@ -1,0 +1,19 @@
+//! Runs apps as processes of this machine, each with a private view of its files.
+
+#![allow(missing_docs, reason = "these items were private to one crate")]
+#![allow(
+    clippy::missing_errors_doc,
+    reason = "the error's type says it; what it does not say stands in the text"
+)]
+
+pub mod app;
+pub mod console;
+pub mod executable;
+pub mod project;
+pub mod scratch;
+
+/// Walks a tree of any depth. By default each level would keep a file descriptor open.
+pub fn walk(root: impl AsRef<std::path::Path>) -> walkdir::WalkDir {
+    const OPEN_DIRECTORIES: usize = 32;
+    walkdir::WalkDir::new(root).max_open(OPEN_DIRECTORIES)
+}

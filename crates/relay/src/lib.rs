@@ -1,0 +1,21 @@
+//! Both ends of the protocol between the sidecars and a relay. `byz relay` supplies the rest.
+//!
+//! Each vote has a TLS connection of its own, in which the sidecar proves its link key and the relay the
+//! key in the configuration. A vote is not signed, so nobody can present it a second time.
+
+#![allow(missing_docs, reason = "these items were private to one crate")]
+#![allow(
+    clippy::missing_errors_doc,
+    reason = "the error's type says it; what it does not say stands in the text"
+)]
+
+mod client;
+mod server;
+mod wire;
+
+pub use byzantine_base::message::outcall::{
+    OUTCALL_BODY_BYTES, OutcallFailure, OutcallRequest, OutcallResponse,
+};
+pub use client::{RelayClient, Unrecorded};
+pub use server::{Surroundings, serve};
+pub use wire::decodes;

@@ -1,0 +1,72 @@
+//! Passes the files of one app version on to the next, whose bases may differ.
+
+use std::path::Path;
+use std::sync::atomic::Ordering;
+
+use byzantine_base::error::SnapshotError;
+use byzantine_base::runtime::tasks::lock;
+use byzantine_proof::Digest;
+use byzantine_recovery::Floor;
+
+use super::{
+    CHUNKS, DirectorySnapshots, Listing, RECORDS, RestartPoint, STORE, Shutdown, Summary, catalog,
+    intact_chunk,
+};
+
+impl DirectorySnapshots {
+    /// Takes a snapshot, and leaves the roots as they are. The app may be running, so this fails if
+    /// a file changes meanwhile, and no hash is remembered.
+    pub fn export(&self, point: RestartPoint) -> Result<Summary, SnapshotError> {
+        self.export_with(point, false)
+    }
+
+    /// Like `export`. A snapshot that `is_whole` also has the unchanged files of the bases.
+    pub fn export_with(
+        &self,
+        point: RestartPoint,
+        is_whole: bool,
+    ) -> Result<Summary, SnapshotError> {
+        let mut roots = lock(&self.roots);
+        roots.prepare(false)?;
+        if is_whole {
+            roots.list_bases();
+        }
+        roots.forget();
+        self.has_garbage.store(true, Ordering::Relaxed);
+        self.capture_roots(&mut roots, point, Shutdown::Clean, false)
+    }
+
+    /// The listing of a snapshot in a store that another process uses.
+    pub(crate) fn peek(data: &Path, snapshot: Digest) -> Option<Listing> {
+        let (store, chunks) = (data.join(STORE), data.join(STORE).join(CHUNKS));
+        let summary = catalog::peek(&store.join(RECORDS), snapshot)?;
+        let parts = summary
+            .listing
+            .chunks
+            .iter()
+            .map(|it| intact_chunk(&chunks, it));
+        Listing::parse(&parts.collect::<Option<Vec<_>>>()?.concat()).ok()
+    }
+
+    /// The first `limit` paths at which two local snapshots differ, as printable text.
+    pub fn differing_paths(
+        &self,
+        one: &Summary,
+        other: &Summary,
+        limit: usize,
+    ) -> Result<Vec<String>, SnapshotError> {
+        let (one, other) = (self.listing(one)?, self.listing(other)?);
+        Ok(one.differences(&other).take(limit).collect())
+    }
+
+    /// Discards every snapshot. Their chunks stay until the next garbage collection.
+    pub fn clear(&self) {
+        self.has_garbage.store(true, Ordering::Relaxed);
+        lock(&self.catalog).clear();
+    }
+
+    pub(crate) fn set_floor(&self, floor: Floor) -> Result<(), SnapshotError> {
+        self.has_garbage.store(true, Ordering::Relaxed);
+        lock(&self.catalog).set_floor(floor)
+    }
+}

@@ -1,0 +1,25 @@
+//! What the executor tells the voter and the admin port about void calls.
+
+use std::collections::BTreeSet;
+
+use byzantine_recovery::Position;
+use byzantine_store::void_log::VoidLog;
+
+/// The votes so far, and the calls for which this replica may vote.
+#[derive(Debug, Clone, Default)]
+pub struct VoidView {
+    pub log: VoidLog,
+    /// Reads and failed writes that the app has done without.
+    pub dispensable: BTreeSet<Position>,
+    pub blocker: Option<Blocker>,
+}
+
+/// A write that the app does not survive, and that a replay may not skip.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Blocker {
+    pub call: Position,
+    /// Its method and path, safe to print.
+    pub summary: String,
+    /// The position and outcome of each of its outcall records.
+    pub records: Vec<String>,
+}
