@@ -1,6 +1,5 @@
 //! What all parts of a replica share: canonical messages, telemetry, tasks, limits and errors.
 
-#![allow(missing_docs, reason = "these items were private to one crate")]
 #![allow(
     clippy::missing_errors_doc,
     reason = "the error's type says it; what it does not say stands in the text"

@@ -170,6 +170,7 @@ impl Telemetry {
         outcalls.add((upstream, outcome), request, unix_milliseconds());
     }
 
+    /// A copy of the current counts of the app's outcalls.
     pub fn outcalls(&self) -> Vec<OutcallCount> {
         lock(&self.seen).outcalls.list()
     }

@@ -22,25 +22,53 @@ const MAX_INPUT_BYTES: u64 = 64 << 20;
 /// A file that cannot be read, written or understood.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
+    /// Opening or reading a file failed.
     #[error(
         "cannot read {}: {source}\n  next: check the path and its permissions",
         line(.path.display())
     )]
-    Read { path: PathBuf, source: io::Error },
+    Read {
+        /// The file or directory that was being read.
+        path: PathBuf,
+        /// The error that the operating system reported.
+        source: io::Error,
+    },
+    /// Creating, changing or removing a file failed.
     #[error("cannot write {}: {source}\n  next: check the permissions and the free disk space", line(.path.display()))]
-    Write { path: PathBuf, source: io::Error },
+    Write {
+        /// The file or directory that was being changed.
+        path: PathBuf,
+        /// The error that the operating system reported.
+        source: io::Error,
+    },
+    /// An input file exceeds the size limit.
     #[error(
         "{} is larger than {limit} bytes\n  next: check that it is the right file",
         .path.display()
     )]
-    InputTooLong { path: PathBuf, limit: u64 },
+    InputTooLong {
+        /// The file that was refused.
+        path: PathBuf,
+        /// The largest accepted size, in bytes.
+        limit: u64,
+    },
+    /// A file that must hold text is not valid UTF-8.
     #[error("{} is not text\n  next: check that it is the right file", .path.display())]
-    NotText { path: PathBuf },
+    NotText {
+        /// The file that was refused.
+        path: PathBuf,
+    },
+    /// A file of the data directory has invalid content.
     #[error(
         "{} is corrupt: {why}\n  next: restore it from a backup, or delete all data with --fresh",
         .path.display()
     )]
-    DamagedData { path: PathBuf, why: String },
+    DamagedData {
+        /// The corrupt file.
+        path: PathBuf,
+        /// What is wrong with the content.
+        why: String,
+    },
 }
 
 impl FileError {
@@ -85,6 +113,7 @@ pub fn read_start(path: &Path, limit: u64) -> Result<Vec<u8>, FileError> {
     read.map(|_| bytes).map_err(read_error(path))
 }
 
+/// Reads a whole file within the size limit, and fails unless the content is UTF-8.
 pub fn read_text(path: &Path) -> Result<String, FileError> {
     String::from_utf8(read(path)?).map_err(|_| FileError::NotText {
         path: path.to_owned(),
@@ -170,6 +199,7 @@ pub fn move_over(from: &Path, to: &Path) -> Result<(), FileError> {
         .map_err(write_error(to))
 }
 
+/// A converter for `map_err` that reports an I/O error as a failure to read `path`.
 pub fn read_error(path: &Path) -> impl Fn(io::Error) -> FileError {
     move |source| FileError::Read {
         path: path.to_owned(),
@@ -177,6 +207,7 @@ pub fn read_error(path: &Path) -> impl Fn(io::Error) -> FileError {
     }
 }
 
+/// A converter for `map_err` that reports an I/O error as a failure to write `path`.
 pub fn write_error(path: &Path) -> impl Fn(io::Error) -> FileError {
     move |source| FileError::Write {
         path: path.to_owned(),

@@ -84,6 +84,7 @@ pub fn has_failed() -> bool {
         .is_some_and(|kind| *kind != io::ErrorKind::BrokenPipe)
 }
 
+/// Prints `document` to standard output as indented JSON.
 pub fn print_json(document: &impl Serialize) {
     let text = serde_json::to_string_pretty(document);
     print(text.expect("documents of strings and numbers always serialise"));
@@ -115,6 +116,7 @@ pub fn complain(error: &impl Display) {
     let _ = writeln!(io::stderr().lock(), "{word} {}", printable(error));
 }
 
+/// Prints `text` to standard error after `warning:`, made safe for a terminal.
 pub fn warn(text: impl Display) {
     let word = styled(AnsiColor::Yellow.on_default(), "warning:");
     let _ = writeln!(io::stderr().lock(), "{word} {}", printable(text));

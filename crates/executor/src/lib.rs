@@ -8,7 +8,6 @@
 //! `Replayer`, and `SnapshotSchedule` takes snapshots. Each of them uses only those listed before
 //! it.
 
-#![allow(missing_docs, reason = "these items were private to one crate")]
 #![allow(
     clippy::missing_errors_doc,
     reason = "the error's type says it; what it does not say stands in the text"

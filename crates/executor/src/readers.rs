@@ -68,13 +68,17 @@ pub(crate) struct Readers {
 
 /// What the readers work with, besides the main process's settings.
 pub struct ReaderParts<'a> {
+    /// The service's settings for readers.
     pub settings: &'a byzantine_config::Readers,
+    /// The last sequence in which only the answers of readers were not the certified ones.
     pub outvoted: watch::Receiver<Option<Sequence>>,
+    /// Publishes which sockets the readers have used.
     pub sockets: watch::Sender<ReaderSockets>,
     /// The directories of the app's state.
     pub roots: Vec<PathBuf>,
     /// Shows their warnings.
     pub store: Arc<DirectorySnapshots>,
+    /// Receives the metrics about readers.
     pub telemetry: Arc<Telemetry>,
 }
 

@@ -46,6 +46,7 @@ pub struct Switching {
 }
 
 impl Switching {
+    /// Prepares to follow `roles`, and to report each attempt at a switch through `attempts`.
     pub fn new(
         config: Arc<Config>,
         roles: Roles,

@@ -37,6 +37,7 @@ pub struct Tentative {
 }
 
 impl Tentative {
+    /// Takes prepared batches from `offers`, and counts used and discarded calls in `metrics`.
     pub fn new(offers: watch::Receiver<Option<Execution>>, metrics: &Metrics) -> Self {
         let [used, discarded] = metrics.tentative_executions();
         Self {

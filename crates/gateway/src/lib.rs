@@ -3,7 +3,6 @@
 //! Every request but those for the gateway itself is put into canonical form, ordered, and
 //! answered with what a quorum certified. Errors of the gateway's own are problem documents.
 
-#![allow(missing_docs, reason = "these items were private to one crate")]
 #![allow(
     clippy::missing_errors_doc,
     reason = "the error's type says it; what it does not say stands in the text"

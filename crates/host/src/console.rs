@@ -109,6 +109,7 @@ impl Console {
 pub struct Label(String);
 
 impl Label {
+    /// A prefix with the replica's number and `part`, in the color of that replica.
     pub fn new(replica: usize, part: &str) -> Self {
         let colour = COLOURS[replica % COLOURS.len()].on_default();
         Self(output::styled(colour, format_args!("{replica} {part:<7}|")))

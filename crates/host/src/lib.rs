@@ -1,6 +1,5 @@
 //! Runs apps as processes of this machine, each with a private view of its files.
 
-#![allow(missing_docs, reason = "these items were private to one crate")]
 #![allow(
     clippy::missing_errors_doc,
     reason = "the error's type says it; what it does not say stands in the text"

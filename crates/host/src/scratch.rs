@@ -15,6 +15,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub struct Scratch(TempDir);
 
 impl Scratch {
+    /// Takes over `directory`, which is removed when the returned value is dropped.
     pub const fn new(directory: TempDir) -> Self {
         Self(directory)
     }
@@ -25,6 +26,7 @@ impl Scratch {
         Ok(Self(created))
     }
 
+    /// Where the directory is, for as long as this value lives.
     pub fn path(&self) -> &Path {
         self.0.path()
     }

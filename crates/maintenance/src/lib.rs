@@ -1,6 +1,5 @@
 //! Work on a replica's data that is not part of serving: online backups, exports and recovery.
 
-#![allow(missing_docs, reason = "these items were private to one crate")]
 #![allow(
     clippy::missing_errors_doc,
     reason = "the error's type says it; what it does not say stands in the text"

@@ -38,7 +38,9 @@ const STRAGGLER_WAIT: Duration = Duration::from_secs(1);
 
 /// Where streamed bodies are kept, and how long they may be.
 pub struct BodyStore {
+    /// Stores the received bodies, and supplies the bodies to send.
     pub blobs: Arc<BlobStore>,
+    /// The size of the longest body that is accepted from a peer.
     pub max_body_bytes: usize,
 }
 

@@ -16,6 +16,7 @@ const PKCS8_PREFIX: [u8; 16] = [
     0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
 ];
 
+/// A secret key with a self-signed certificate, from which TLS configurations are made.
 pub struct Credential {
     provider: Arc<CryptoProvider>,
     certificate: CertificateDer<'static>,
@@ -23,6 +24,7 @@ pub struct Credential {
 }
 
 impl Credential {
+    /// Makes a self-signed certificate for `key`, without any names.
     pub fn new(key: &SecretKey) -> Result<Self, rcgen::Error> {
         // Names mean nothing to either side, so there are none.
         let parameters = CertificateParams::new(Vec::new())?;
@@ -54,6 +56,7 @@ impl Credential {
         Ok(config)
     }
 
+    /// A TLS 1.3 server configuration that requires a client key which `clients` allows.
     pub fn server(
         &self,
         clients: Pins,

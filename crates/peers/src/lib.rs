@@ -5,7 +5,6 @@
 //! replica asks for what it lacks. Every queue is bounded in
 //! frames and bytes; a peer that floods is slowed down by TCP, alone.
 
-#![allow(missing_docs, reason = "these items were private to one crate")]
 #![allow(
     clippy::missing_errors_doc,
     reason = "the error's type says it; what it does not say stands in the text"
@@ -56,6 +55,7 @@ pub const fn guest_id(future: ReplicaId) -> ReplicaId {
     ReplicaId(future.0 | FIRST_GUEST)
 }
 
+/// Whether `id` is in the range for guests, which lies above the numbers of all members.
 pub const fn is_guest(id: ReplicaId) -> bool {
     id.0 >= FIRST_GUEST
 }

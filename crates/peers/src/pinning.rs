@@ -22,6 +22,7 @@ const SPKI_PREFIX: [u8; 12] = [
 /// The keys that a handshake may prove.
 #[derive(Debug)]
 pub enum Pins {
+    /// A handshake succeeds only with one of these keys.
     Only(Vec<PublicKey>),
     /// The caller looks the key up afterwards, with [`member_of`].
     Any,

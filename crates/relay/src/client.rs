@@ -30,21 +30,28 @@ pub struct RelayClient {
 /// Why a vote has brought no record.
 #[derive(Debug, thiserror::Error)]
 pub enum Unrecorded {
+    /// The replica's settings give no address for the relay.
     #[error("outbound.relay names no relay")]
     NoAddress,
+    /// Connecting to the relay, or the exchange with the relay, failed.
     #[error("the connection to the relay failed: {0}")]
     Connection(#[from] io::Error),
+    /// The relay has not received a quorum of matching votes.
     #[error("too few members have voted for the same bytes")]
     NoQuorum,
+    /// The relay does not know the members yet, so no vote can be checked.
     #[error("the relay has not reached a gateway yet")]
     NoMembership,
+    /// This replica is no member in the relay's epoch, which is the given number.
     #[error("the relay has epoch {0}, in which this replica is no member; check its policy")]
     NoMember(u64),
+    /// The record that the relay returned did not pass the checks.
     #[error("the relay's record is invalid")]
     Invalid,
 }
 
 impl RelayClient {
+    /// A client that authenticates with `link`, and trusts only the key `relay`. Does not connect.
     pub fn new(
         link: &SecretKey,
         epoch: u64,

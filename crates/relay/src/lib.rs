@@ -3,7 +3,6 @@
 //! Each vote has a TLS connection of its own, in which the sidecar proves its link key and the relay the
 //! key in the configuration. A vote is not signed, so nobody can present it a second time.
 
-#![allow(missing_docs, reason = "these items were private to one crate")]
 #![allow(
     clippy::missing_errors_doc,
     reason = "the error's type says it; what it does not say stands in the text"

@@ -35,6 +35,7 @@ pub struct AppVolume {
 }
 
 impl AppVolume {
+    /// Watches the roots of a `Directory` or `Durable` app. Other apps have no roots.
     pub fn of(config: &Config) -> Self {
         let roots = config.directory.iter().flat_map(|it| &it.roots);
         let mut roots: Vec<_> = roots.map(|it| it.path.clone()).collect();

@@ -253,6 +253,7 @@ impl BlobStore {
         Ok(BlobReader::new(file, *blob, Arc::clone(&self.damage)))
     }
 
+    /// The record of the bodies that were found corrupt or missing.
     pub fn damage(&self) -> &Damage {
         &self.damage
     }
@@ -293,6 +294,7 @@ impl BlobStore {
         Ok(file)
     }
 
+    /// Keeps `blob` from being deleted until the returned guard is dropped.
     pub fn pin(self: &Arc<Self>, blob: Blob) -> Pinned {
         let mut state = lock(&self.state);
         state.pins.entry(blob.digest).or_default().holders += 1;
@@ -310,6 +312,7 @@ impl BlobStore {
         lock(&self.state).needed.contains_key(&blob.digest)
     }
 
+    /// Divides this store's free disk space among the senders of large bodies.
     pub const fn quota(&self) -> &Arc<Quota> {
         &self.quota
     }
@@ -601,6 +604,7 @@ fn corrupt(blob: &Blob) -> io::Error {
 }
 
 impl Pinned {
+    /// Identifies the body that this guard keeps in the store.
     pub const fn blob(&self) -> Blob {
         self.blob
     }

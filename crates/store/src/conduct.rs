@@ -75,10 +75,12 @@ impl SharedConduct {
         lock(&self.state).seat.is_some()
     }
 
+    /// Locks the replica's [`Conduct`] until the guard is dropped.
     pub fn conduct(&self) -> MutexGuard<'_, Conduct> {
         lock(&self.conduct)
     }
 
+    /// Passes `event` to the replica's [`Conduct`].
     pub fn tell(&self, event: Event) {
         self.conduct().observe(event);
     }
@@ -88,6 +90,7 @@ impl SharedConduct {
         self.is_active().then(|| self.conduct().opposed())?
     }
 
+    /// Records the latest claim of `member`, and reports a member that stops voting as absent.
     pub fn hear(&self, member: ReplicaId, claim: Claim) {
         let (mut state, votes) = (lock(&self.state), claim.votes);
         let before = state.claims.insert(member, (claim, Instant::now()));
@@ -115,6 +118,7 @@ impl SharedConduct {
         (state.seat).is_some_and(|(_, quorum)| voters(&state.peers()) >= quorum)
     }
 
+    /// Replaces the known holdings of snapshots, and lets the [`Conduct`] review the new ones.
     pub fn set_holdings(&self, holdings: Holdings) {
         self.conduct().review(&holdings);
         lock(&self.state).holdings = holdings;
@@ -125,6 +129,7 @@ impl SharedConduct {
         lock(&self.state).holdings.newest_agreed()
     }
 
+    /// Whether the latest holdings show `snapshot` as certified.
     pub fn is_certified(&self, snapshot: Digest) -> bool {
         lock(&self.state).holdings.is_certified(snapshot)
     }
@@ -152,6 +157,7 @@ impl SharedConduct {
         choice
     }
 
+    /// The snapshot that the executor wants in place of this replica's own, if any.
     pub fn chosen(&self) -> Option<Digest> {
         lock(&self.state).chosen
     }

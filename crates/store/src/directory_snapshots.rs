@@ -291,22 +291,27 @@ impl DirectorySnapshots {
         self.has_garbage.store(true, Ordering::Relaxed);
     }
 
+    /// Removes the snapshot with this digest from the catalog.
     pub fn discard(&self, snapshot: Digest) {
         lock(&self.catalog).discard(|_, digest| digest == snapshot);
     }
 
+    /// The state of restart points, which the executor and the state transfer share.
     pub const fn point_state(&self) -> &PointState {
         &self.point_state
     }
 
+    /// Logs a warning, and shows `text` in the status until `topic` is withdrawn.
     pub fn warn(&self, topic: Topic, text: String) {
         lock(&self.warnings).raise(topic, text);
     }
 
+    /// Whether the status currently shows a warning about `topic`.
     pub fn has_warning(&self, topic: Topic) -> bool {
         lock(&self.warnings).has(topic)
     }
 
+    /// Removes the warning about `topic` from the status, if there is one.
     pub fn withdraw_warning(&self, topic: Topic) {
         lock(&self.warnings).withdraw(topic);
     }
@@ -324,6 +329,7 @@ impl DirectorySnapshots {
         status
     }
 
+    /// Names the app's page, beside which hints on differences lie. Only the first call counts.
     pub fn set_app_page(&self, page: &Path) {
         self.app_page.get_or_init(|| page.to_owned());
     }
@@ -346,6 +352,7 @@ impl DirectorySnapshots {
         }
     }
 
+    /// The summary of the newest usable snapshot, if there is one.
     pub fn newest_summary(&self) -> Option<Summary> {
         lock(&self.catalog)
             .usable()
@@ -443,6 +450,7 @@ impl DirectorySnapshots {
         Ok((first, count, Explanation::of(&own, &other, limit)))
     }
 
+    /// Whether the store may hold chunks that no snapshot needs any more.
     pub fn has_garbage(&self) -> bool {
         self.has_garbage.load(Ordering::Relaxed)
     }

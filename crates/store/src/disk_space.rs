@@ -71,7 +71,9 @@ const COMPACTION_MARK: &str = "ledger.compact";
 /// The size of a disk and its free space, in bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Space {
+    /// The capacity of the file system.
     pub total: u64,
+    /// The bytes that are still available for writing.
     pub free: u64,
 }
 
@@ -90,6 +92,7 @@ impl Space {
         (self.total / PART).clamp(*LITTLE.start(), *LITTLE.end())
     }
 
+    /// Whether there is enough free space to attempt to open and prune the ledger.
     pub const fn is_writable(self) -> bool {
         self.free >= WRITABLE
     }
@@ -164,6 +167,7 @@ impl DiskMonitor {
         }
     }
 
+    /// The directory whose file system is monitored.
     pub fn directory(&self) -> &Path {
         &self.directory
     }
@@ -173,6 +177,7 @@ impl DiskMonitor {
         self.app_is_low.store(is_low, Ordering::Relaxed);
     }
 
+    /// Whether the app's volume was low on space at the last measurement.
     pub fn is_app_volume_low(&self) -> bool {
         self.app_is_low.load(Ordering::Relaxed)
     }

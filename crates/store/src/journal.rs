@@ -123,6 +123,7 @@ impl JournalLog {
         Ok((log, records))
     }
 
+    /// Adds `record` to the journal. Durability is guaranteed only after [`Self::sync`].
     pub fn append(&mut self, record: &[u8]) -> Result<(), SidecarError> {
         let appended = match self.journal.append(record) {
             // Early durability is harmless, and frees space.
@@ -135,6 +136,7 @@ impl JournalLog {
         appended.map_err(|error| journal_failed(&self.directory, error))
     }
 
+    /// Makes all appended records durable, after the long bodies that the records may name.
     pub fn sync(&mut self) -> Result<(), SidecarError> {
         let timer = self.fsync.start_timer();
         // A record may name a long body, which so is on disk before it.

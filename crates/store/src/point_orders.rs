@@ -57,6 +57,7 @@ impl PauseRequest {
         }
     }
 
+    /// The call that the requested stop must cover, or `None` if no unexpired request exists.
     pub fn covering(&self) -> Option<u64> {
         let made = self.0.metadata().and_then(|it| it.modified()).ok()?;
         // A clock that is set back must not prolong it.
@@ -84,10 +85,12 @@ impl FilesRequest {
         byzantine_files::write_atomically(&self.0, b"")
     }
 
+    /// Whether a request is pending.
     pub fn is_made(&self) -> bool {
         self.0.exists()
     }
 
+    /// Removes the request. Succeeds also if none was made.
     pub fn withdraw(&self) -> io::Result<()> {
         byzantine_files::remove_all(&self.0)
     }
@@ -107,6 +110,7 @@ impl SnapshotRequest {
         byzantine_files::write_atomically(&self.0, format!("{covering}\n").as_bytes())
     }
 
+    /// The call that the requested snapshot must cover, or `None` if there is no request.
     pub fn covering(&self) -> Option<u64> {
         std::fs::read_to_string(&self.0).ok()?.trim().parse().ok()
     }
@@ -146,6 +150,7 @@ impl FilesApproval {
         Some(approval)
     }
 
+    /// Removes the approval. Succeeds also if none was given.
     pub fn withdraw(&self) -> io::Result<()> {
         byzantine_files::remove_all(&self.0)
     }

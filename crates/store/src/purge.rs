@@ -38,6 +38,7 @@ impl Purge {
         })
     }
 
+    /// The label of the app version to which the purge switches.
     pub fn label(&self) -> &str {
         &self.pause.switch.version
     }

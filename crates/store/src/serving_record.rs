@@ -53,6 +53,7 @@ pub enum Held {
     Unknown,
     /// A restore or a replay has not finished, or the files are another version's.
     Unfinished,
+    /// The files of an app that has served, with the writes that the files contain.
     Served(Extent),
 }
 
@@ -195,6 +196,7 @@ impl ServingRecord {
         self.update(|_| {});
     }
 
+    /// The read that was sent to the app and has no response, if any.
     pub const fn open_read(&self) -> Option<u64> {
         self.open_read
     }
@@ -216,6 +218,7 @@ impl ServingRecord {
         }
     }
 
+    /// Records that the app has given a response that was not the certified one.
     pub fn note_outvoted(&mut self) {
         self.update(|it| it.is_outvoted = true);
     }

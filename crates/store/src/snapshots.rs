@@ -356,10 +356,12 @@ impl Snapshots {
         directories.map_or(Ok(()), |it| it.set_floor(floor))
     }
 
+    /// The first snapshot of this app version, below which no rebuild starts, if one is set.
     pub fn floor(&self) -> Option<Floor> {
         lock(&self.state).catalog.floor()
     }
 
+    /// The stored snapshot that was taken at exactly `sequence`, if there is one.
     pub fn stored_at(&self, sequence: Sequence) -> Option<Stored> {
         let mut all = self.newest_first().into_iter();
         all.find(|it| it.manifest.sequence == sequence)

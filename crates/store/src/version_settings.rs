@@ -132,10 +132,12 @@ impl VersionSettings {
         })
     }
 
+    /// The version of the preloaded library that this app version runs with.
     pub fn library(&self) -> LibraryVersion {
         self.created.library(&self.label)
     }
 
+    /// Paths whose responses to GET must survive a restart, in the trial of a conversion.
     pub fn compare_paths(&self) -> &[String] {
         &self.compare_paths
     }

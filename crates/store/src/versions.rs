@@ -27,6 +27,7 @@ pub const IDLE_RECORD: &str = "app-idle";
 
 /// The two files for the outcomes of batches that are not certified yet.
 pub const OUTCOMES: &str = "outcomes";
+/// The second of the two files for outcomes; see [`OUTCOMES`].
 pub const MORE_OUTCOMES: &str = "outcomes-2";
 
 /// The calls that replays skip.
@@ -55,7 +56,9 @@ pub const LAST_FAILED: &str = "last-failed-write";
 /// Names the call from which connections to the app are no longer reused, and the cause.
 pub const REUSE_ENDED: &str = "reuse-ended";
 
+/// The subdirectory that holds a directory for each app version after the first.
 pub const VERSIONS: &str = "versions";
+/// The subdirectory that holds a version's snapshots.
 pub const SNAPSHOTS: &str = "snapshots";
 
 /// The directory of the snapshots that a version took at a pause.
@@ -105,6 +108,7 @@ pub fn own_files() -> impl Iterator<Item = &'static str> {
 }
 
 impl Versions {
+    /// Refers to the versions in the data directory of `config`. Opens no store yet.
     pub fn new(config: &Config) -> Self {
         Self {
             data: config.data.clone(),
@@ -113,6 +117,7 @@ impl Versions {
         }
     }
 
+    /// Where the files of the app version `label` are.
     pub fn directory(&self, label: &str) -> PathBuf {
         directory(&self.data, label)
     }

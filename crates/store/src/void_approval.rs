@@ -33,6 +33,7 @@ impl VoidApproval {
         std::fs::read_to_string(&self.file).ok()?.parse().ok()
     }
 
+    /// Removes the approval. Succeeds also if none was given.
     pub fn withdraw(&self) -> io::Result<()> {
         byzantine_files::ignore_missing(std::fs::remove_file(&self.file))
     }

@@ -23,6 +23,7 @@ const READ_SLICE: Duration = Duration::from_secs(1);
 /// The decision about one call.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Void {
+    /// The ground on which the quorum voted to void the call.
     pub ground: Ground,
     /// The ordinal of the vote that completed the quorum.
     pub decided_at: u64,
@@ -47,6 +48,7 @@ pub const fn position(item: &ExecutionItem) -> Position {
 }
 
 impl VoidLog {
+    /// The calls that a quorum has voided so far, by position.
     pub const fn voids(&self) -> &BTreeMap<Position, Void> {
         &self.voids
     }
@@ -56,6 +58,7 @@ impl VoidLog {
         &self.done_without
     }
 
+    /// The votes that were cast on `ground` so far.
     pub const fn tally(&self, ground: Ground) -> &Tally {
         match ground {
             Ground::Dispensable => &self.dispensable,

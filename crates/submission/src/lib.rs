@@ -3,7 +3,6 @@
 //! All queues here are bounded. A request that was accepted is answered once its leaf is
 //! certified; its client may give up at any time without harm.
 
-#![allow(missing_docs, reason = "these items were private to one crate")]
 #![allow(
     clippy::missing_errors_doc,
     reason = "the error's type says it; what it does not say stands in the text"
@@ -289,6 +288,7 @@ impl Driver {
         }
     }
 
+    /// The store for long bodies, which requests name by digest.
     pub const fn blobs(&self) -> &Arc<BlobStore> {
         &self.blobs
     }

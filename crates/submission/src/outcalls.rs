@@ -34,7 +34,9 @@ struct State {
 
 /// What the exchange knows about a sequence. The ledger may know more.
 pub enum Known {
+    /// The sequence has no record here, and is not known to have committed.
     Nothing,
+    /// The ordered request that holds the outcall record of the sequence.
     Record(Request),
     /// It has committed, and has no record unless it is in the ledger.
     Committed,
@@ -64,6 +66,7 @@ impl OutcallExchange {
         }
     }
 
+    /// Grants the right to vote on one outcall, and wakes the waiting tasks.
     pub fn permit(&self, permit: Permit) {
         lock(&self.state).permit = Some(permit);
         self.changed.send_replace(());
@@ -90,6 +93,7 @@ impl OutcallExchange {
         self.changed.subscribe()
     }
 
+    /// Looks up `sequence` in memory, without waiting and without reading the ledger.
     pub fn known(&self, sequence: Sequence) -> Known {
         let state = lock(&self.state);
         match state.records.get(&sequence) {
@@ -130,6 +134,7 @@ impl OutcallExchange {
         .await
     }
 
+    /// Waits until the sequence of `outcall` has committed.
     pub async fn until_decided(&self, outcall: Outcall) {
         self.until(|state| (outcall.sequence() <= state.committed).then_some(()))
             .await;

@@ -9,9 +9,11 @@ use tokio::sync::watch;
 /// The driver's end.
 #[derive(Clone)]
 pub struct ReaderPort {
+    /// Selects the requests that readers may answer.
     pub paths: ReaderPaths,
     /// The last sequence in which only the answers of readers were not the certified ones.
     pub outvoted: watch::Sender<Option<Sequence>>,
+    /// Publishes which sockets the readers have used.
     pub sockets: watch::Sender<ReaderSockets>,
 }
 
@@ -23,6 +25,7 @@ pub enum ReaderSockets {
     Untried,
     /// None is known to have used another's.
     Own,
+    /// A reader has used a socket of another process.
     Foreign,
 }
 

@@ -25,12 +25,15 @@ pub enum ReadInput {
 /// A read on its way to the app.
 #[derive(Debug)]
 pub struct AppRead {
+    /// The request to run, with the ticket that identifies the read to the driver.
     pub call: ReadCall,
+    /// The time after which the result is no longer wanted.
     pub deadline: Instant,
     driver: mpsc::Sender<ReadInput>,
 }
 
 impl AppRead {
+    /// Sends `outcome` to the driver without waiting. A full or closed queue drops the outcome.
     pub fn report(&self, outcome: Outcome) {
         // A driver that has ended or is behind gives up on the read by itself.
         let _ = self
@@ -50,7 +53,9 @@ pub struct Reader {
 
 /// A driver's ends.
 pub struct ReadPort {
+    /// The app on which the reads run.
     pub app: Arc<App>,
+    /// New reads from the gateway, and the outcomes of reads that have run.
     pub inputs: mpsc::Receiver<ReadInput>,
     own: mpsc::Sender<ReadInput>,
     executor: mpsc::Sender<AppRead>,

@@ -194,6 +194,7 @@ pub const DIRECTORY_ENTRIES: usize = 500_000;
 
 /// The most components and bytes of a path in such a directory.
 pub const DIRECTORY_DEPTH: usize = 128;
+/// The longest path in a `Directory` app's state, in bytes, relative to the root.
 pub const DIRECTORY_PATH_BYTES: usize = 3072;
 
 /// The largest file in such a directory.

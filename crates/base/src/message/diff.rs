@@ -79,6 +79,7 @@ fn differs(part: &str, ours: String, theirs: String) -> Differs {
     }
 }
 
+/// Parses the response leaf of `answer`, or returns `None` if the leaf is malformed.
 pub fn leaf(answer: &Answer) -> Option<ResponseLeaf> {
     ResponseLeaf::parse(std::str::from_utf8(&answer.leaf).ok()?).ok()
 }

@@ -18,7 +18,9 @@ const PUSH: &[u8] = b"application/x-git-receive-pack-result";
 /// What a git client asks for. Any other response with git's media types is a file like any other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GitRequest {
+    /// The client downloads objects, as in `git fetch` and `git clone`.
     Fetch,
+    /// The client uploads objects and updates references.
     Push,
 }
 

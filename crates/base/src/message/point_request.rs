@@ -21,6 +21,7 @@ const DOMAIN: &str = "byzantine-point/v1\n";
 /// A statement with the signature of a member.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct Signed {
+    /// What the member has signed.
     pub statement: Statement,
     signature: Signature,
 }
@@ -83,6 +84,7 @@ fn signed_bytes(statement: &Statement, of: &Membership) -> Vec<u8> {
 }
 
 impl Signed {
+    /// Signs `statement` for the membership `of` with a member's vote key.
     pub fn new(statement: Statement, of: &Membership, key: &SecretKey) -> Self {
         Self {
             statement,
@@ -90,6 +92,7 @@ impl Signed {
         }
     }
 
+    /// Whether the signature verifies with the vote key that `member` has in `of`.
     pub fn is_by(&self, member: ReplicaId, of: &Membership) -> bool {
         of.member(member).is_some_and(|it| {
             let signed = signed_bytes(&self.statement, of);

@@ -125,10 +125,12 @@ impl RequestRules {
         self.behavior
     }
 
+    /// Whether the service's behavior version includes `feature`.
     pub const fn has(&self, feature: Feature) -> bool {
         self.behavior.has(feature)
     }
 
+    /// The hosts that the app may see, or `None` under behavior version 1.
     pub const fn hosts(&self) -> Option<&Hosts> {
         self.hosts.as_ref()
     }

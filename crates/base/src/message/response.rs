@@ -56,6 +56,7 @@ pub enum AppBody {
 /// A response as the executor received it.
 #[derive(Debug)]
 pub struct Received {
+    /// The app's status, header fields and body, before they are made canonical.
     pub response: AppResponse,
     /// Takes the place of the response's body.
     pub spooled: Option<Spooled>,
@@ -73,6 +74,7 @@ impl Received {
 /// A body that was streamed, and whose content codings were undone on the way.
 #[derive(Debug)]
 pub enum Spooled {
+    /// The decoded bytes of the body.
     Content(Body),
     /// It is malformed, has an unknown coding, or decodes to more than the service's limit.
     Undecodable,
@@ -180,6 +182,7 @@ impl Responder {
         self.problem(place, request, LeafKind::App, &problem)
     }
 
+    /// The rules for the requests whose responses this responder makes canonical.
     pub const fn rules(&self) -> &RequestRules {
         &self.rules
     }

@@ -14,9 +14,11 @@ use crate::runtime::tasks::lock;
 
 /// What one configuration makes of requests and responses.
 pub struct HttpRules {
+    /// Makes the app's responses canonical, and holds the rules for requests.
     pub responder: Responder,
     /// What the app sees as `Host` in the sidecar's own requests, and under version 1 in all.
     pub host: String,
+    /// The rules for the app's outcalls, if the configuration has any.
     pub outcalls: Option<Outcalls>,
 }
 

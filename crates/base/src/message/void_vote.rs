@@ -27,8 +27,11 @@ pub enum Ground {
 /// A vote with its author.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VoidVote {
+    /// The member that cast the vote.
     pub member: ReplicaId,
+    /// Why the member considers the calls fit to be voided.
     pub ground: Ground,
+    /// Which calls the member wants voided.
     pub vote: Vote,
 }
 

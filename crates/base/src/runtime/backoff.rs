@@ -17,6 +17,7 @@ pub struct Backoff {
 }
 
 impl Backoff {
+    /// A schedule whose pauses grow from `first` to at most `longest`.
     pub const fn new(first: Duration, longest: Duration) -> Self {
         let schedule = ExponentialBuilder::new()
             .with_min_delay(first)
@@ -40,10 +41,12 @@ impl Backoff {
         self.pause()
     }
 
+    /// Whether a failure was counted since the creation or the last reset.
     pub const fn has_failed(&self) -> bool {
         self.failures > 0
     }
 
+    /// Returns to the shortest pause. Call this after a success.
     pub const fn reset(&mut self) {
         self.failures = 0;
     }

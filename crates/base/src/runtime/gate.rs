@@ -11,6 +11,7 @@ pub struct Gate {
 }
 
 impl Gate {
+    /// A gate in the given state, with no work inside.
     pub fn new(is_open: bool) -> Self {
         Self {
             is_open: watch::Sender::new(is_open),
@@ -18,6 +19,7 @@ impl Gate {
         }
     }
 
+    /// Lets waiting and later work pass.
     pub fn open(&self) {
         self.is_open.send_replace(true);
     }
@@ -33,6 +35,7 @@ impl Gate {
         self.inside.closed().await;
     }
 
+    /// Waits until the gate is in the given state, which may be at once.
     pub async fn wait_until(&self, is_open: bool) {
         // The sender is at hand, so this cannot fail.
         let _ = (self.is_open.subscribe().wait_for(|it| *it == is_open)).await;

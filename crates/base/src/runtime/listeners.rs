@@ -20,8 +20,11 @@ const BACKLOG: u16 = 8192;
 
 /// The three ports.
 pub struct Listeners {
+    /// Accepts the requests of clients.
     pub http: TcpListener,
+    /// Accepts the links of other replicas.
     pub peer: TcpListener,
+    /// Serves the status, health checks and metrics.
     pub admin: TcpListener,
 }
 

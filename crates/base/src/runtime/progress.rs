@@ -28,6 +28,7 @@ impl Progress {
         }
     }
 
+    /// Counts `bytes` as transferred, and records now as the time of the last progress.
     pub fn advance(&self, bytes: usize) {
         let mut moved = lock(&self.moved);
         *moved = (moved.0 + bytes as u64, Instant::now());

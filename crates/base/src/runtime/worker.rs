@@ -14,6 +14,7 @@ pub struct Worker {
 }
 
 impl Worker {
+    /// Runs `task` on a new runtime with one worker thread, which is called `name`.
     pub fn spawn(
         name: &str,
         task: impl Future<Output = ()> + Send + 'static,

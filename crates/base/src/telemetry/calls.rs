@@ -22,6 +22,7 @@ pub(super) struct Calls {
 pub struct Page(u64);
 
 impl Page {
+    /// Identifies a page by a hash of the method and the path, without the query.
     pub fn of(method: &str, target: &str) -> Self {
         let path = target.split_once('?').map_or(target, |it| it.0);
         Self(BuildHasherDefault::<DefaultHasher>::new().hash_one((method, path)))

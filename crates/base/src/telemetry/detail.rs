@@ -6,7 +6,9 @@ use byzantine_status::Cause;
 #[derive(Debug, Clone, Default, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub struct Detail {
+    /// The message for people to read.
     pub text: String,
+    /// The stable identifier for programs, if the message has one.
     pub cause: Option<Cause>,
 }
 

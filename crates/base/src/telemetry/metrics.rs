@@ -53,22 +53,35 @@ const DIFFERENCE_CAUSES: [&str; 2] = ["unknown", "app"];
 /// All metrics of a replica.
 pub struct Metrics {
     registry: Registry,
+    /// Time from a batch's PRE-PREPARE until a quorum completes each phase.
     pub quorum_latency: HistogramVec,
+    /// The current view, or the target view during a view change.
     pub view: IntGauge,
+    /// The number of view changes, by reason.
     pub view_changes: IntCounterVec,
+    /// How long view changes take, in seconds.
     pub view_change_duration: Histogram,
+    /// 1 while this replica is the primary, and 0 otherwise.
     pub is_primary: IntGauge,
+    /// The number of other replicas that this replica is connected to.
     pub peers_connected: IntGauge,
+    /// The last sequence that this replica's app has executed.
     pub executed_sequence: IntGauge,
+    /// The last sequence that this replica knows to be certified.
     pub certified_sequence: IntGauge,
+    /// Sequences that f+1 other replicas have reported as executed, and this replica has not.
     pub lag: IntGauge,
     conditions: IntGaugeVec,
+    /// Sequences in which a replica's response differed from the certified one, by replica.
     pub divergences: IntCounterVec,
     divergence_excused: IntGaugeVec,
     differing_requests: IntCounterVec,
+    /// Requests that got a certified 502 because no quorum gave the same response.
     pub verdicts: IntCounter,
+    /// Proofs that a replica signed two conflicting votes, by replica.
     pub equivocations: IntCounterVec,
     convicted: IntGaugeVec,
+    /// Peer messages that were rejected, by kind.
     pub rejections: IntCounterVec,
     directory_certified_ordinal: IntGauge,
     directory_differs: IntGauge,
@@ -82,15 +95,21 @@ pub struct Metrics {
     outcall_duration: HistogramVec,
     restart_point: HistogramVec,
     restart_point_waits: IntCounter,
+    /// The number of calls that were sent to readers.
     pub reader_calls: IntCounter,
+    /// Starts of readers, both after a start of the app and as replacements.
     pub reader_starts: IntCounter,
+    /// The number of readers that can take a call.
     pub readers_ready: IntGauge,
     configuration: IntGauge,
     quorum: IntGauge,
     fault_tolerance: IntGauge,
+    /// The number of requests in each proposed batch.
     pub batch_size: Histogram,
+    /// The number of items in this replica's queues, by queue.
     pub queue_depth: IntGaugeVec,
     volumes: [IntGaugeVec; 3],
+    /// Large bodies that are corrupt or missing, and not replaced yet.
     pub damaged_bodies: IntGauge,
     ledger_horizon: IntGauge,
     ledger_oldest_provable: IntGauge,
@@ -424,6 +443,7 @@ impl Metrics {
         }
     }
 
+    /// Updates the gauges for a `Directory` app's snapshots from `status`.
     pub fn set_directory(&self, status: &DirectoryStatus) {
         let certified = status.certified_ordinal.unwrap_or(0);
         self.directory_certified_ordinal.set(integer(certified));
@@ -482,6 +502,7 @@ impl Metrics {
         self.journal_fsync.clone()
     }
 
+    /// Adds one to the series of `counter` that is labeled with `replica`.
     pub fn count_for(counter: &IntCounterVec, replica: ReplicaId) {
         counter.with_label_values(&[&replica.to_string()]).inc();
     }
@@ -508,6 +529,7 @@ fn conditions(it: &Status) -> [(&'static str, bool); 5] {
     ]
 }
 
+/// Converts `value` for a gauge. A value that does not fit becomes `i64::MAX`.
 pub fn integer(value: impl TryInto<i64>) -> i64 {
     value.try_into().unwrap_or(i64::MAX)
 }

@@ -58,14 +58,17 @@ pub fn is_purged(directory: &Path, label: &str) -> bool {
 pub struct ReplicaDirectory(pub PathBuf);
 
 impl ReplicaDirectory {
+    /// The directory `replica-N` in the data directory `service`. Creates nothing.
     pub fn of(service: &Path, replica: usize) -> Self {
         Self(service.join(format!("replica-{replica}")))
     }
 
+    /// Where the replica's keys are stored.
     pub fn keys(&self) -> PathBuf {
         self.0.join("keys")
     }
 
+    /// Where the replica's ledger is stored.
     pub fn ledger(&self) -> PathBuf {
         self.0.join("ledger")
     }
@@ -75,6 +78,7 @@ impl ReplicaDirectory {
         self.0.join("app")
     }
 
+    /// The JSON file that configures the replica's sidecar.
     pub fn configuration(&self) -> PathBuf {
         self.0.join("sidecar.json")
     }

@@ -31,17 +31,36 @@ const FALLBACK_BYTES: usize = 16 << 20;
 /// A body that cannot be stored or read on this machine.
 #[derive(Debug, thiserror::Error)]
 pub enum SpoolError {
+    /// The body exceeds the size limit.
     #[error("the body is larger than {limit} bytes")]
-    TooLong { limit: u64 },
+    TooLong {
+        /// The largest accepted size, in bytes.
+        limit: u64,
+    },
+    /// The proxy's shared temporary space is used up.
     #[error("the proxy has no temporary space left for a body of {length} bytes")]
-    Quota { length: u64 },
+    Quota {
+        /// The size that did not fit, in bytes.
+        length: u64,
+    },
+    /// The temporary file for a long body cannot be used.
     #[error("cannot store a body in {}: {source}", std::env::temp_dir().display())]
-    Temporary { source: io::Error },
+    Temporary {
+        /// The error that the operating system reported.
+        source: io::Error,
+    },
+    /// The file that holds a body cannot be read.
     #[error("cannot read {}: {source}", .path.display())]
-    Read { path: PathBuf, source: io::Error },
+    Read {
+        /// The file that holds the body.
+        path: PathBuf,
+        /// The error that the operating system reported.
+        source: io::Error,
+    },
 }
 
 impl SpoolError {
+    /// The advice to show to the user after the error message.
     pub fn next_step(&self) -> &'static str {
         match self {
             Self::TooLong { .. } => "send less at a time: no service accepts more than 1 GiB",
@@ -88,10 +107,12 @@ impl Spool {
         Ok(())
     }
 
+    /// The number of bytes that were pushed so far.
     pub fn len(&self) -> u64 {
         self.length
     }
 
+    /// Appends `bytes`, and moves the body to a temporary file when the memory buffer is full.
     pub fn push(&mut self, bytes: &[u8]) -> Result<(), SpoolError> {
         self.reserve(self.length + bytes.len() as u64)?;
         self.length += bytes.len() as u64;
@@ -103,6 +124,7 @@ impl Spool {
         block_in_place(|| self.write_through(bytes)).map_err(temporary)
     }
 
+    /// Writes out what is still buffered, and returns the complete body.
     pub fn finish(self) -> Result<Body, SpoolError> {
         let content = self.hasher.finish();
         let Some(mut file) = self.file else {

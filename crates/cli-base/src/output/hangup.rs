@@ -11,6 +11,7 @@ use tokio::signal::windows::{CtrlClose as Signal, ctrl_close};
 pub struct Hangup(Option<Signal>);
 
 impl Hangup {
+    /// Starts to listen for `SIGHUP`, unless the signal is ignored, as under `nohup`.
     #[cfg(unix)]
     pub fn catch() -> io::Result<Self> {
         let kind = SignalKind::hangup();

@@ -35,6 +35,7 @@ pub struct Custody {
 }
 
 impl Custody {
+    /// The custody for a `Directory` app, with the gate closed, or `None` for any other app.
     pub fn of(config: &Config) -> Option<Arc<Self>> {
         let directory = config.directory.as_ref()?;
         Some(Arc::new(Self {

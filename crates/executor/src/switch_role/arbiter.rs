@@ -21,9 +21,11 @@ const PAUSE_RECORD: &str = "paused-since";
 
 /// What an [`Arbiter`] is made of.
 pub struct ArbiterParts {
+    /// Tells the arbiter the current role of this member's app version.
     pub roles: Roles,
     /// From the executor.
     pub attempts: watch::Receiver<Option<Attempt>>,
+    /// The current health of this member's app.
     pub health: watch::Receiver<AppHealth>,
     /// How many members approve another text than this one does; 0 if it approves none.
     pub dissent: Box<dyn Fn() -> usize + Send + Sync>,
@@ -31,6 +33,7 @@ pub struct ArbiterParts {
     pub data: PathBuf,
     /// The configuration with which this member wants to end the pause.
     pub approval: watch::Sender<Option<Configuration>>,
+    /// Publishes where this member's app version stands, for the status.
     pub status: watch::Sender<AppVersionStatus>,
 }
 
@@ -46,6 +49,7 @@ pub struct Arbiter {
 }
 
 impl Arbiter {
+    /// Loads the record of failures from the data directory, and makes a first decision.
     pub fn new(parts: ArbiterParts) -> Self {
         let mut arbiter = Self {
             failures: FailureRecord::open(&parts.data),

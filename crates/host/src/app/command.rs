@@ -83,6 +83,7 @@ impl Template {
         }
     }
 
+    /// Which parts of the isolation the user has turned off for this app.
     pub const fn opt_outs(&self) -> &OptOuts {
         &self.opt_outs
     }

@@ -58,10 +58,12 @@ pub struct Session {
 pub enum Stop {
     /// By SIGTERM, within this grace period.
     Terminate(Duration),
+    /// At once by `SIGKILL`, with no chance to save.
     Kill,
 }
 
 impl Control {
+    /// The paths of the control socket and the app's lock in `replica`. Opens nothing.
     pub fn of(replica: &ReplicaDirectory) -> Self {
         Self {
             socket: replica.0.join("control.sock"),
@@ -70,6 +72,7 @@ impl Control {
         }
     }
 
+    /// The path of the Unix socket on which the sidecar listens.
     pub fn socket(&self) -> &Path {
         &self.socket
     }

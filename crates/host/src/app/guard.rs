@@ -115,6 +115,7 @@ enum Role {
     Outside(Box<Command>),
 }
 
+/// Runs `byz guard`: isolates and supervises the app, or only probes whether isolation works.
 pub fn execute(arguments: &GuardArguments) -> Result<ExitCode, AppError> {
     let (role, _home_lock) = match isolate(arguments) {
         Ok((Role::Parent(_), _)) if arguments.probe => return Ok(ExitCode::SUCCESS),

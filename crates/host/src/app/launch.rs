@@ -48,6 +48,7 @@ pub type Variables = Vec<(String, String)>;
 /// Where an app's files, its log and its process id are kept.
 #[derive(Clone, Copy)]
 pub enum Workspace<'a> {
+    /// In the replica's private copy of the project.
     Project(&'a ProjectCopy),
     /// Without a project copy, as in a service of behavior version 1.
     Legacy(&'a ReplicaDirectory),
@@ -56,7 +57,9 @@ pub enum Workspace<'a> {
 /// The files through which an unmodified app gets the agreed time and randomness.
 #[derive(Clone)]
 pub struct Preload {
+    /// The shared library that is loaded into the app's processes.
     pub library: PathBuf,
+    /// The file through which the sidecar passes time and randomness to the library.
     pub page: PathBuf,
     /// The library of the app's version.
     pub behavior: LibraryVersion,

@@ -5,8 +5,10 @@ use std::path::PathBuf;
 
 use byzantine_executor::{listening_socket, listening_sockets};
 
+/// A listening TCP socket, as `/proc` reports it.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Listener {
+    /// The local port to which the socket is bound.
     pub port: u16,
     /// Whether it listens on all interfaces.
     pub is_wildcard: bool,

@@ -119,6 +119,7 @@ impl OptOuts {
         on.chain(paths.map(|it| ("spec.app.local.sharedPaths", json!(it))))
     }
 
+    /// Whether the app may write any path outside its project.
     pub const fn shares_paths(&self) -> bool {
         !self.shared_path.is_empty()
     }

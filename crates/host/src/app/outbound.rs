@@ -42,6 +42,7 @@ pub enum ReplaysOption {
 }
 
 impl OutboundOptions {
+    /// Whether the user gave at least one of these options.
     pub const fn is_given(&self) -> bool {
         self.outbound_direct.is_some()
             || self.outbound_replays.is_some()

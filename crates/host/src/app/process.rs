@@ -34,11 +34,17 @@ const LAST_OUTPUT: Duration = Duration::from_millis(500);
 pub struct Launch {
     /// For messages, such as `the app of replica 2`.
     pub what: String,
+    /// The prefix of the process's lines on the console.
     pub label: Label,
+    /// The executable file to run.
     pub program: PathBuf,
+    /// The command-line arguments, without the program's name.
     pub arguments: Vec<OsString>,
+    /// The names and values of the environment variables to set.
     pub environment: Vec<(String, String)>,
+    /// The working directory of the process.
     pub directory: PathBuf,
+    /// The file that receives the output of the process.
     pub log: PathBuf,
     /// For an app whose sidecar marks its output: the label of what it prints in a replay.
     pub replay_label: Option<Label>,
@@ -46,6 +52,7 @@ pub struct Launch {
     pub log_only: &'static [&'static str],
     /// For an app: how to start it instead, so that it sees the same port as the other replicas'.
     pub shared_port: Option<(Arc<Self>, SharedPort)>,
+    /// How writes that the confinement refuses become known.
     pub refusals: Refusals,
 }
 
@@ -87,12 +94,14 @@ pub struct Process {
 /// When the output of a process appears on the console. It always goes to the log file at once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Echo {
+    /// From the start of the process on.
     Immediately,
     /// From [`Process::show_output`] on.
     OnRequest,
 }
 
 impl Process {
+    /// Spawns the process in a new group, and collects the output for the log and the console.
     pub fn start(launch: &Launch, console: &Console, echo: Echo) -> Result<Self, AppError> {
         let failed = |source: io::Error| AppError::Spawn {
             what: launch.what.clone(),
@@ -245,7 +254,9 @@ impl Drop for Process {
 /// How a process is asked to end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ending {
+    /// By `SIGTERM`.
     Signal,
+    /// By closing the standard input of the process.
     Input,
 }
 

@@ -15,9 +15,12 @@ const SIGNAL_MASKS: [usize; 3] = [32, 33, 34];
 /// The flag of a process that has begun to exit.
 const EXITING: u64 = 4;
 
+/// The state of one process at the time when `/proc` was read.
 #[allow(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Entry {
+    /// The process ID, as seen from the namespace of `/proc`.
     pub id: Pid,
+    /// The ID of the parent process.
     pub parent: Pid,
     pub(super) group: Pid,
     pub(super) is_running: bool,

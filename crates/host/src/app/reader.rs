@@ -39,6 +39,7 @@ impl ReaderFiles {
         })
     }
 
+    /// The `N` of this reader's directory `readers/N`.
     pub const fn number(&self) -> usize {
         self.number
     }

@@ -67,6 +67,7 @@ static NAMED: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
 pub enum Refusals {
     /// It is not confined.
     Unwatched,
+    /// From the table that the preloaded library and the launcher write.
     Recorded(Table),
     /// Only from what it prints.
     Printed,
@@ -92,6 +93,7 @@ impl Refusals {
 }
 
 impl Table {
+    /// The table that belongs to `page`: the same path with `.refused` appended.
     pub fn beside(page: &Path) -> Self {
         Self(page.with_added_extension("refused"))
     }
@@ -138,10 +140,12 @@ impl Table {
 }
 
 impl Refusal {
+    /// The path that the app was not allowed to write.
     pub fn path(&self) -> &Path {
         &self.0
     }
 
+    /// Whether the path looks like a database file, and is not in a repository.
     pub fn is_database(&self) -> bool {
         !self.is_in_repository() && is_database(&self.0)
     }
@@ -163,6 +167,7 @@ impl Refusal {
         )
     }
 
+    /// The next step to show to the user, which depends on the kind of path.
     pub fn advice(&self) -> &'static str {
         if self.is_in_repository() {
             MOVE_REPOSITORY

@@ -9,11 +9,13 @@ use super::AppError;
 /// Is bound and does not listen. The kernel then gives the port to nobody else, while a server that
 /// sets `SO_REUSEADDR` can use it.
 pub struct ReservedPort {
+    /// The TCP port to pass to the server.
     pub number: u16,
     _socket: TcpSocket,
 }
 
 impl ReservedPort {
+    /// Reserves a free TCP port that the kernel chooses, on all IPv4 interfaces.
     pub fn new() -> Result<Self, AppError> {
         let reserve = || {
             let socket = TcpSocket::new_v4()?;

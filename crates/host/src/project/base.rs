@@ -88,7 +88,9 @@ pub enum Layout {
 /// One of the two versions in a switch.
 #[derive(Debug, Clone, Copy)]
 pub enum Stage {
+    /// The version that the switch replaces.
     Serving,
+    /// The version that takes over.
     Next,
 }
 

@@ -65,6 +65,7 @@ pub async fn connect(data: &Path) -> io::Result<tokio::net::UnixStream> {
 }
 
 impl Server {
+    /// Starts to serve `source` on a socket in `data` that only the owner may use.
     pub fn start(data: &Path, source: Source) -> io::Result<Self> {
         let (path, current) = (data.join(SOCKET), Current::default());
         let listener = unix_socket::listen(&path)?;

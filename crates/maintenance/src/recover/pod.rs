@@ -34,6 +34,7 @@ const MAX_LINE_BYTES: u64 = 4 << 20;
 pub struct Pod {
     /// The replica's volume, an unpacked backup, or an empty directory.
     pub old: PathBuf,
+    /// The new volume, on which the member continues.
     pub new: PathBuf,
     /// Lasts as long as the pod. `survivor-I` in it is a copy of replica I's data directory.
     pub scratch: PathBuf,
@@ -62,6 +63,7 @@ impl Pod {
         Ok(Report::inspect_moving(&earlier, &site, &found)?.encode())
     }
 
+    /// Reads the case from `input`, and returns a summary of the recovery that would follow.
     pub fn plan(&self, input: impl BufRead) -> Result<RecoveryPlan> {
         let plan = self.decide(&Case::read(input)?)?;
         let (mut summary, next) = (RecoveryPlan::default(), plan.chain().current());

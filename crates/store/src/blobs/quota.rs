@@ -28,7 +28,9 @@ const DIGESTS: usize = 1024;
 /// Who sends a body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Sender {
+    /// A client of the gateway, known by IP address.
     Client(IpAddr),
+    /// Another replica of the service.
     Peer(ReplicaId),
 }
 
@@ -77,6 +79,7 @@ impl Quota {
         })
     }
 
+    /// Sets `bytes` of disk space aside for a body from `sender`, if the quota allows that.
     pub fn reserve(self: &Arc<Self>, sender: Sender, bytes: u64) -> Result<Reservation, NoSpace> {
         let mut reservation = Reservation {
             quota: Arc::clone(self),

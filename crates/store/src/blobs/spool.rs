@@ -28,6 +28,7 @@ pub struct PartFile {
 }
 
 impl PartFile {
+    /// Creates an empty temporary file in `store` for a body that is about to arrive.
     pub fn create(store: &Arc<BlobStore>) -> io::Result<Self> {
         let path = store.next_part();
         Ok(Self {
@@ -40,6 +41,7 @@ impl PartFile {
         })
     }
 
+    /// Writes and hashes `bytes`. Blocks, and fails if the disk has too little free space.
     pub fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
         Space::of(self.store.directory()).admit_body(bytes.len())?;
         self.file.write_all(bytes)?;
@@ -97,6 +99,7 @@ pub struct Spool {
 }
 
 impl Spool {
+    /// An empty spool for `store`. No file is created until data is flushed.
     pub fn new(store: &Arc<BlobStore>) -> Self {
         Self {
             store: Arc::clone(store),
@@ -105,6 +108,7 @@ impl Spool {
         }
     }
 
+    /// Buffers `bytes`, and writes each full chunk to disk.
     pub async fn write(&mut self, mut bytes: &[u8]) -> io::Result<()> {
         while !bytes.is_empty() {
             let (now, later) = bytes.split_at(bytes.len().min(CHUNK_BYTES - self.buffer.len()));

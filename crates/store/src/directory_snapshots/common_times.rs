@@ -22,14 +22,17 @@ pub struct Retiming {
 }
 
 impl Retiming {
+    /// Allows other times for the snapshot of `point`, and forgets any earlier offer.
     pub const fn open(&mut self, point: RestartPoint) {
         (self.open_at, self.offered) = (Some(point), None);
     }
 
+    /// The restart point whose snapshot may still get other times, if any.
     pub const fn open_at(&self) -> Option<RestartPoint> {
         self.open_at
     }
 
+    /// Forbids further offers with other times. The last offer stays known.
     pub const fn close(&mut self) {
         self.open_at = None;
     }
@@ -42,6 +45,7 @@ impl Retiming {
 }
 
 impl DirectorySnapshots {
+    /// Locks the state of the choice of common modification times.
     pub fn retiming(&self) -> MutexGuard<'_, Retiming> {
         lock(&self.retiming)
     }

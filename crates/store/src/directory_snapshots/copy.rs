@@ -26,17 +26,26 @@ pub use wire::{Remote, Token, serve};
 /// Why a copy failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CopyError {
+    /// Reading or writing files on this side failed.
     #[error("{}", describe(.0))]
     Local(#[from] SnapshotError),
+    /// The transfer from the other pod failed.
     #[error("cannot copy from {address}: {source}")]
     Remote {
+        /// Where the other pod was expected to serve the files.
         address: SocketAddr,
+        /// The failure of the connection or of the transfer.
         source: io::Error,
     },
+    /// The snapshot to copy is not stored at this replica.
     #[error("this replica does not have the snapshot that is to be copied")]
     NoSnapshot,
+    /// The current user lacks write permission in the destination.
     #[error("this user cannot write to {path:?}, so the data could not be copied back")]
-    ReadOnly { path: PathBuf },
+    ReadOnly {
+        /// The path that cannot be written.
+        path: PathBuf,
+    },
 }
 
 /// The advice of a [`SnapshotError`] is about a replica's own disk.

@@ -25,6 +25,7 @@ pub struct Download {
 }
 
 impl Download {
+    /// Starts to receive the snapshot of `offer`, reusing the chunks that are already here.
     pub fn begin(store: Arc<DirectorySnapshots>, offer: Offer) -> Result<Self, SnapshotError> {
         let staging = store.chunks.stage("download");
         let pieces = offer.summary.listing.pieces();
@@ -40,6 +41,7 @@ impl Download {
         Ok(download)
     }
 
+    /// The digest and length in bytes of each piece that must be fetched next.
     pub fn missing(&self) -> impl ExactSizeIterator<Item = (Digest, usize)> + '_ {
         self.missing
             .iter()

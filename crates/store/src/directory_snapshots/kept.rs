@@ -27,14 +27,18 @@ pub(super) const NO_POINT: RestartPoint = RestartPoint {
 /// The files that an app had when it last served.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct Kept {
+    /// Identifies the stored copy of the files.
     pub summary: Summary,
+    /// Which writes the files contain.
     pub extent: Extent,
+    /// Whether the app counts as crash-safe, so that files left by a kill are usable.
     pub is_crash_safe: bool,
 }
 
 /// How the app of some kept files has ended, unless it was killed between two calls.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub enum Ended {
+    /// In order and within the grace period, after a `SIGTERM` that followed the last write.
     Saved,
     /// For the next version, in the pause of a switch.
     HandedOver,
@@ -66,6 +70,7 @@ impl Summary {
         }
     }
 
+    /// Whether this summary describes kept files, which belong to no restart point.
     pub fn is_copy(&self) -> bool {
         self.point == NO_POINT
     }
@@ -189,6 +194,7 @@ impl DirectorySnapshots {
         chunks.map(read).fold(Ok(()), Result::and)
     }
 
+    /// The files that were kept from the app that served last, if any.
     pub fn kept(&self) -> Option<Kept> {
         lock(&self.copies).kept.get().clone()
     }
@@ -234,6 +240,7 @@ impl DirectorySnapshots {
         copies.promised.set(promised)
     }
 
+    /// The copy that the administrator has approved, once all its chunks are here.
     pub fn staged(&self) -> Option<Summary> {
         lock(&self.copies).staged.clone()
     }

@@ -120,6 +120,7 @@ impl Content {
         })
     }
 
+    /// Whether the number of chunks matches the length in bytes.
     pub fn is_valid(&self) -> bool {
         self.bytes.div_ceil(DIRECTORY_CHUNK_BYTES as u64) == self.chunks.len() as u64
     }
@@ -130,6 +131,7 @@ impl Node {
         matches!(self, Self::Directory { .. })
     }
 
+    /// The content of a regular file, or `None` for any other kind of node.
     pub const fn content(&self) -> Option<&Content> {
         match self {
             Self::File { content, .. } => Some(content),

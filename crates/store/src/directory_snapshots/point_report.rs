@@ -21,11 +21,15 @@ const LIFETIME: Duration = Duration::from_secs(5);
 /// fetch its kept files.
 #[derive(Debug, Clone, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct PointReport {
+    /// The condition of the member's app.
     pub app: Condition,
     /// The last call and the digest of the member's newest snapshot.
     pub newest: Option<(u64, Digest)>,
+    /// The stop of the app that the member reports, if any.
     pub stop: Option<Stop>,
+    /// What the member reports about skipped restart points.
     pub skips: SkipReport,
+    /// The member's signed statement for a restart point, if there is one.
     pub signed: Option<Signed>,
     /// The member's kept files, and the first acknowledged write that they lack.
     pub kept: Option<(Kept, Option<u64>)>,
@@ -82,6 +86,7 @@ impl Peers {
         }
     }
 
+    /// Replaces the report of `member`, and records now as the time of arrival.
     pub fn insert(&mut self, member: ReplicaId, report: PointReport) {
         self.reports.insert(member, (report, Instant::now()));
     }

@@ -23,12 +23,15 @@ pub struct PointState {
     told_until: Mutex<Option<Instant>>,
     /// Changes when the member may have something else to report.
     pub news: watch::Sender<()>,
+    /// The latest report of this replica, for sending to the peers.
     pub own_report: watch::Sender<PointReport>,
+    /// The latest report from each of the other members.
     pub peers: watch::Sender<Peers>,
     status: Mutex<Option<PointStatus>>,
 }
 
 impl PointState {
+    /// Locks the [`Member`], which first learns how much time has passed since the last call.
     pub fn member(&self) -> MutexGuard<'_, Member> {
         let (mut member, now) = (lock(&self.member), Instant::now());
         let mut until = lock(&self.told_until);
@@ -54,6 +57,7 @@ impl PointState {
         Some(status)
     }
 
+    /// Publishes what the replica's status shows about restart points.
     pub fn set_status(&self, status: PointStatus) {
         *lock(&self.status) = Some(status);
     }

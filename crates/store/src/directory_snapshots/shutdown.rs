@@ -6,6 +6,7 @@ use std::path::PathBuf;
 /// Whether a stopped app's files can be relied on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Shutdown {
+    /// The app ended in good order, so its files are complete.
     Clean,
     /// The app failed or was killed, now or earlier, and may not have saved everything.
     Unclean,

@@ -23,6 +23,7 @@ impl DirectorySnapshots {
         lock(&self.last_shutdown).get()
     }
 
+    /// Records how the app last stopped, so that a restarted sidecar still knows. Blocks.
     pub fn note_shutdown(&self, shutdown: Shutdown) {
         lock(&self.last_shutdown).set(shutdown);
     }
@@ -36,6 +37,7 @@ impl DirectorySnapshots {
         !digest.is_some_and(|digest| lock(&self.catalog).is_clean(digest))
     }
 
+    /// Locks the record of the restart points that this replica has skipped.
     pub fn skipped_points(&self) -> MutexGuard<'_, SkippedPoints> {
         lock(&self.skipped_points)
     }
@@ -59,6 +61,7 @@ impl DirectorySnapshots {
         self.has_missed.store(true, Ordering::Relaxed);
     }
 
+    /// Whether this replica needs the other replicas' snapshots in place of its own.
     pub fn has_missed(&self) -> bool {
         self.has_missed.load(Ordering::Relaxed)
     }

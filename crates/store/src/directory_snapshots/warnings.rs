@@ -5,16 +5,27 @@ use std::collections::BTreeMap;
 /// What a warning is about. There is at most one for each.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
+    /// The app did not stop cleanly, or a restart point was skipped.
     Shutdown,
+    /// `state.exclude` matches a file that belongs to a database.
     ExcludedDatabase,
+    /// The app's files have metadata that snapshots omit.
     Metadata,
+    /// A restore replaced files that had changed without a request.
     ReplacedFiles,
+    /// The app continues from other files, and the former ones are in `displaced`.
     OtherFiles,
+    /// Other replicas restarted their apps after a call at which this replica did not.
     RestartRule,
+    /// Readers have trouble starting.
     ReaderStart,
+    /// A reader has used another process's socket, or the readers' sockets are not watched.
     ReaderSockets,
+    /// A new reader and an older one gave different responses to the same call.
     ReaderMemory,
+    /// The answers of readers differed from the certified ones.
     ReaderVotes,
+    /// This replica's files could not be saved when the members adopted other files.
     Unchosen,
 }
 

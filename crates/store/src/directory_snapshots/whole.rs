@@ -23,6 +23,7 @@ pub struct Whole<'a> {
 }
 
 impl<'a> Whole<'a> {
+    /// Reads the base of each root of `store`, reusing the cached file hashes.
     pub fn read(store: &'a DirectorySnapshots) -> Result<Self, SnapshotError> {
         let mut hashes = Hashes::load(store.directory.join(BASE_HASHES));
         let bases = store.settings.roots.iter().map(|root| match &root.base {

@@ -116,6 +116,7 @@ impl Ledger {
         lock(&self.bound).is_stranded
     }
 
+    /// Records whether the peers have pruned an entry that this replica needs next.
     pub fn set_stranded(&self, is_stranded: bool) {
         lock(&self.bound).is_stranded = is_stranded;
     }

@@ -18,6 +18,7 @@ pub(super) struct Need {
 }
 
 impl Snapshots {
+    /// Sets the app's origin, and a callback for the first sequence whose bodies are kept.
     pub fn set_origin(
         &self,
         origin: Origin,

@@ -50,6 +50,7 @@ impl Part {
         missing.filter_map(|index| Some((*index, self.manifest.place(*index)?.1)))
     }
 
+    /// Whether the chunk with `index` has yet to arrive.
     pub fn lacks(&self, index: u32) -> bool {
         self.missing.contains(&index)
     }

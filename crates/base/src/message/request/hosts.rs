@@ -15,6 +15,7 @@ const MAX_NAME_BYTES: usize = 253;
 /// The scheme and authority by which a client reaches the service.
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct Site {
+    /// Whether the scheme is `https` and not `http`.
     pub https: bool,
     /// `host` or `host:port`.
     pub authority: String,

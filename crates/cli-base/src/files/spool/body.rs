@@ -87,10 +87,12 @@ impl Body {
         }
     }
 
+    /// The size of the whole body, in bytes.
     pub fn len(&self) -> u64 {
         self.length
     }
 
+    /// Whether the body has no bytes.
     pub fn is_empty(&self) -> bool {
         self.length == 0
     }
@@ -166,6 +168,7 @@ impl Body {
         Some(Ok(chunk))
     }
 
+    /// Reads the next part of the body, or returns `None` at the end.
     pub fn next_chunk(&mut self) -> Option<Result<Bytes, SpoolError>> {
         self.take_chunk(CHUNK_BYTES, <[u8]>::len)
     }

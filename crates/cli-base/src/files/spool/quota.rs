@@ -15,6 +15,7 @@ pub(super) struct Charge {
 }
 
 impl Quota {
+    /// A quota with `bytes` of free space, which all clones share.
     pub fn new(bytes: u64) -> Self {
         Self(Arc::new(AtomicU64::new(bytes)))
     }

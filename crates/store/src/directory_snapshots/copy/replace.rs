@@ -97,6 +97,7 @@ fn is_on_read_only_file_system(path: &Path) -> bool {
 }
 
 impl Replacement {
+    /// Prepares to replace the content of the volume at `root`. Changes no file yet.
     pub fn new(root: &Path) -> Self {
         Self {
             root: root.to_owned(),

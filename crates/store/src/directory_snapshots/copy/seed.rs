@@ -24,6 +24,7 @@ pub struct Seed {
 }
 
 impl Seed {
+    /// Refers to the seed with `digest` in the directory `home`. Changes no file yet.
     pub fn new(home: &Path, digest: Digest) -> Self {
         let home = home.to_owned();
         Self { home, digest }
