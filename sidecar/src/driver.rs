@@ -24,7 +24,7 @@ mod status;
 mod witness;
 mod world;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 pub(crate) use adoption::Adoption;
 use approval::Approval;
@@ -54,6 +54,7 @@ use retention::Maintenance;
 pub(crate) use retention::{Replays, Retained};
 pub(crate) use status::Snapshot;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot, watch};
+use tokio::time::Instant;
 use world::DriverIo;
 pub(crate) use world::WorldParts;
 
@@ -95,6 +96,11 @@ pub(crate) fn spawn(
     configuration: ConfigurationParts,
 ) -> Result<oneshot::Receiver<Ended>, SidecarError> {
     let (tell, ended) = oneshot::channel();
+    let drive = async { Driver::new(parts, configuration).run().await };
+    if byzantine_base::runtime::worker::IS_STEPPED.get() {
+        tokio::spawn(async { drop(tell.send(drive.await)) });
+        return Ok(ended);
+    }
     let thread = |source| SidecarError::Thread { source };
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_io()
@@ -103,8 +109,7 @@ pub(crate) fn spawn(
     let runtime = runtime.map_err(thread)?;
     let run = move || {
         // As a task, it is woken by the links' readers without a system call.
-        let task = runtime.spawn(async { Driver::new(parts, configuration).run().await });
-        let ended = runtime.block_on(task);
+        let ended = runtime.block_on(runtime.spawn(drive));
         let ended = ended.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
         // Nobody waits any more when the sidecar itself was dropped.
         drop(tell.send(ended));

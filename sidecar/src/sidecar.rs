@@ -582,7 +582,7 @@ impl Running {
             stop.await;
             taker.iter().for_each(points::LastPointTaker::begin);
             // The receiver is gone only if the sidecar has failed.
-            let _ = signal.send(std::time::Instant::now());
+            let _ = signal.send(tokio::time::Instant::now());
             // The channel has room for this one message, unless the driver has failed.
             let _ = draining.try_send(());
             drop(draining);

@@ -18,7 +18,7 @@ mod point_reports;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_base::runtime::tasks::run_blocking;
@@ -41,7 +41,7 @@ pub use message::Message;
 use old_hashes::HashFetching;
 use point_reports::PointReports;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
-use tokio::time::MissedTickBehavior;
+use tokio::time::{Instant, MissedTickBehavior};
 
 /// Between two checks of what is missing.
 const TICK: Duration = Duration::from_millis(250);

@@ -268,9 +268,13 @@ impl Telemetry {
     }
 }
 
-/// The wall clock, in milliseconds since 1970.
+/// The wall clock, in milliseconds since 1970. It runs ahead with Tokio's clock, which only tests
+/// set forward.
 pub fn unix_milliseconds() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
+    let lead = tokio::time::Instant::now()
+        .into_std()
+        .duration_since(std::time::Instant::now());
+    let since = (SystemTime::now() + lead).duration_since(UNIX_EPOCH);
     let milliseconds = since.unwrap_or_default().as_millis();
     u64::try_from(milliseconds).unwrap_or(u64::MAX)
 }

@@ -1,7 +1,6 @@
 //! Runs the items of one committed batch, and notes their outcomes.
 
 use std::io;
-use std::time::Instant;
 
 use byzantine_base::config::StateKind;
 use byzantine_base::message::request::is_safe;
@@ -10,6 +9,7 @@ use byzantine_proof::{RequestBase, ResponseLeaf};
 use byzantine_recovery::differences::Event;
 use byzantine_recovery::replay::MAX_ATTEMPTS;
 use byzantine_store::disk_space::when_it_fits;
+use tokio::time::Instant;
 
 use super::Executor;
 use super::app::caller::{CallResult, OrderedCall, interposed};

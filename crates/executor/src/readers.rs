@@ -14,7 +14,7 @@ mod warnings;
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use blame::{Blame, Remedy};
 use byzantine_base::error::SidecarError;
@@ -31,6 +31,7 @@ use freshness::Freshness;
 use futures_util::future::join_all;
 use process::{Process, START_LIMIT, Served};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::app::caller::Caller;
 use super::app::stamp::summary;

@@ -24,7 +24,7 @@ mod voids;
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::config::{ReplayCheck, StateKind};
 use byzantine_base::telemetry::detail::Detail;
@@ -37,6 +37,7 @@ use directory::Directory;
 use idle_record::IdleRecord;
 use outvoted::Doubts;
 use strategy::Strategy;
+use tokio::time::Instant;
 use tracker::{Restarter, Tracker};
 pub(super) use unordered_reads::Readiness;
 

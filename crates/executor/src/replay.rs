@@ -11,7 +11,7 @@ mod waiting;
 use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::config::StateKind;
 use byzantine_base::config::limits::REPLAYED_BATCHES;
@@ -35,6 +35,7 @@ use byzantine_store::void_log::position;
 use check::{Expected, Finding, certified, difference, is_failure, is_write};
 use declared::Declared;
 use markers::Markers;
+use tokio::time::Instant;
 pub(super) use voids::Voids;
 pub(super) use waiting::Waited;
 

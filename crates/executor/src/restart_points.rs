@@ -14,7 +14,7 @@ mod skips;
 mod stops;
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::config::{Behavior, ReplayCheck, StateDirectory};
 use byzantine_base::error::{LedgerError, SidecarError};
@@ -33,6 +33,7 @@ pub(crate) use kept_files::Checked;
 pub(crate) use migration::MAX_STARTS;
 pub use placement::Placement;
 use stops::{Occasion, Stops, Verdict};
+use tokio::time::Instant;
 
 use crate::app::caller::Caller;
 use crate::app::command::CommandFiles;
@@ -474,7 +475,7 @@ impl RestartPoints {
         self.compare_after = self.store.point_state().member().compare_after(kept);
         app.inputs().start_at(point);
         let instance = self.supervisor.start(stopped, app.shared_instances()).await;
-        let began = std::time::Instant::now();
+        let began = tokio::time::Instant::now();
         let up = app.prober().wait_for_start(&instance, health, silent_for);
         if up.await {
             if let Some(readers) = &mut self.readers {

@@ -11,7 +11,6 @@ mod old_version;
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Instant;
 
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_config::Config;
@@ -23,6 +22,7 @@ use byzantine_store::versions::{self, Versions};
 use byzantine_submission::ExecutorPort;
 use new_version::Candidate;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::Executor;
 use super::app::stamp::ordinal;

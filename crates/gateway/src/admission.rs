@@ -4,7 +4,7 @@
 //! earlier one, so requests and responses cannot deadlock each other.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_base::config::limits::{
@@ -14,6 +14,7 @@ use byzantine_base::config::limits::{
 use byzantine_base::message::problem::{Problem, ProblemKind};
 use byzantine_base::runtime::connection_limit::{Exchange, Visitor};
 use byzantine_consensus::limits::INLINE_BYTES;
+use tokio::time::Instant;
 
 use super::budget::{Budget, Charge, Exhausted};
 

@@ -8,7 +8,7 @@
 use std::io;
 use std::os::fd::AsFd as _;
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_consensus::Frame;
 use tokio::io::BufReader;
@@ -16,6 +16,7 @@ use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 use tokio_rustls::server::TlsStream;
 
 use super::PeerEvent;

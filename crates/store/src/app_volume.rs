@@ -6,11 +6,12 @@
 
 use std::path::PathBuf;
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::config::{APP_VOLUME_VARIABLE, StateKind};
 use byzantine_base::runtime::tasks::lock;
 use byzantine_config::Config;
+use tokio::time::Instant;
 
 use super::disk_space::Space;
 

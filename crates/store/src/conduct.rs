@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::runtime::tasks::lock;
 use byzantine_proof::{Digest, Membership, ReplicaId};
@@ -13,6 +13,7 @@ use byzantine_recovery::RestartPlace;
 use byzantine_recovery::differences::{Choice, Claim, Conduct, Event, Holdings, voters};
 use byzantine_recovery::directory::Seat;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 /// How long a claim counts, since its sender may have stopped.
 const LIFETIME: Duration = Duration::from_secs(5);

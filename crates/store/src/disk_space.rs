@@ -19,10 +19,11 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::runtime::tasks::lock;
 use nix::sys::statvfs::statvfs;
+use tokio::time::Instant;
 
 /// How much free space a disk has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

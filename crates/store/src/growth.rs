@@ -7,9 +7,10 @@ use std::fs::File;
 use std::io::{BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::runtime::tasks::lock;
+use tokio::time::Instant;
 
 /// In the data directory: the samples, as a JSON list. Without it, measuring begins anew.
 const FILE: &str = "growth.json";

@@ -4,13 +4,14 @@
 //! batch that an app may still get, and one lifetime of a vote before that.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::config::limits::{REMEMBERED_VOTED_CALLS, VOTE_LIFETIME_MS};
 use byzantine_base::message::void_vote::{Ground, VoidVote, is_vote};
 use byzantine_consensus::{Execution, ExecutionItem, Judgement, Sequence};
 use byzantine_proof::Chain;
 use byzantine_recovery::{Position, Tally};
+use tokio::time::Instant;
 
 use super::ledger::{History, LedgerError};
 

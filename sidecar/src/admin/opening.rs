@@ -3,10 +3,10 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
-use std::time::Instant;
 
 use byzantine_base::runtime::tasks::run_blocking;
 use tokio::net::TcpListener;
+use tokio::time::Instant;
 
 use super::server::{Page, Pages, before_start, serve};
 

@@ -1,7 +1,7 @@
 //! Rule 56: when this member approves the successor that only raises the behavior version.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::config::Behavior;
 use byzantine_behavior::{Feature, Version};
@@ -9,6 +9,7 @@ use byzantine_config::StateKind;
 use byzantine_consensus::Digest;
 use byzantine_proof::{Change, Configuration, HttpSettings, ReplicaId, SuccessionError};
 use byzantine_status::{AdoptionDelay, BehaviorAdoption};
+use tokio::time::Instant;
 
 use super::Driver;
 use super::lifecycle::Shutdown;

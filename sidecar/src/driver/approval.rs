@@ -3,13 +3,14 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::telemetry::status::SuccessorStatus;
 use byzantine_behavior::{Version, adopted};
 use byzantine_consensus::{Ask, Event, Frame, Sequence, Status};
 use byzantine_peers::{PeerEvent, guest_id, is_guest};
 use byzantine_proof::{Configuration, Member, ReplicaId};
+use tokio::time::Instant;
 
 use super::Driver;
 use super::adoption::Adoption;

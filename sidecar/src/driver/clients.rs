@@ -4,13 +4,13 @@
 //! place. Both kinds are bounded.
 
 use std::collections::BTreeMap;
-use std::time::Instant;
 
 use byzantine_base::config::limits::{ABANDONED_BYTES, ADMITTED_BYTES};
 use byzantine_consensus::limits::{GATEWAY_BYTES, GATEWAY_REQUESTS};
 use byzantine_consensus::{Answer, Blob, Dropped, Request, RequestId, Settled};
 use byzantine_submission::{NotAccepted, Proved, Reply, Submission, SubmitError};
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::queue::{Queue, Share};
 

@@ -8,10 +8,11 @@
 //! only to delay a stop until [`STOP_LIMIT`].
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_proof::ReplicaId;
+use tokio::time::Instant;
 
 /// From the stop signal until a replica leaves, whatever is unfinished.
 const STOP_LIMIT: Duration = Duration::from_secs(18);

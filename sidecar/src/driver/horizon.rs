@@ -1,12 +1,13 @@
 //! When the driver moves the horizon of a bounded ledger.
 
 use std::io::{self, ErrorKind};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::error::SidecarError;
 use byzantine_base::telemetry::unix_milliseconds;
 use byzantine_consensus::{Frame, Recipients, UnixMillis};
 use byzantine_proof::Digest;
+use tokio::time::Instant;
 
 use super::Driver;
 use crate::transfer::HorizonCommand;

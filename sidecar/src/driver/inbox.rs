@@ -2,7 +2,6 @@
 
 use std::future::poll_fn;
 use std::task::{Context, Poll};
-use std::time::Instant;
 
 use byzantine_consensus::{Outcome, Request, Sequence};
 use byzantine_peers::{PeerEvent, PeerEvents};
@@ -11,7 +10,7 @@ use byzantine_submission::Submission;
 use byzantine_submission::outcalls::OutcallExchange;
 use byzantine_submission::reads::ReadInput;
 use tokio::sync::mpsc;
-use tokio::time::timeout_at;
+use tokio::time::{Instant, timeout_at};
 
 use crate::transfer::{Command, HorizonCommand};
 
@@ -91,7 +90,7 @@ impl Inbox {
         // Work is bounded by the shares; tokio's own budget would only split turns.
         let some = tokio::task::coop::unconstrained(some);
         let deadline = deadline.unwrap_or_else(Instant::now);
-        let mut inputs = timeout_at(deadline.into(), some).await.unwrap_or_default();
+        let mut inputs = timeout_at(deadline, some).await.unwrap_or_default();
         if !has_waited {
             // The links are read on this thread, and have had no chance yet.
             tokio::task::yield_now().await;

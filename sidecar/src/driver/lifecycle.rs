@@ -3,7 +3,7 @@
 //! They are independent of each other. For example, a replica that is still starting can be told to
 //! stop while a state transfer has suspended its core.
 
-use std::time::Instant;
+use tokio::time::Instant;
 
 use super::rejoining::Rejoining;
 

@@ -3,7 +3,6 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Instant;
 
 use byzantine_base::message::diff::leaf;
 use byzantine_base::telemetry::status::ObservationKind;
@@ -11,6 +10,7 @@ use byzantine_base::telemetry::{Metrics, PHASES, Page, Sighting, Split, Telemetr
 use byzantine_consensus::{Notice, Rejection, Request, Sequence, Settled, View};
 use byzantine_proof::{LeafKind, Membership, ReplicaId};
 use byzantine_status::RecentCalls;
+use tokio::time::Instant;
 
 /// Sequences whose phases are timed; more than the core's window.
 const TIMED: usize = 1024;

@@ -3,12 +3,13 @@
 //! These are facts about a link and a replica together; nobody is convicted by them.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::telemetry::Sighting;
 use byzantine_base::telemetry::status::ObservationKind;
 use byzantine_consensus::{Frame, Sequence};
 use byzantine_proof::ReplicaId;
+use tokio::time::Instant;
 
 use super::Driver;
 

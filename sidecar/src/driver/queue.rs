@@ -6,10 +6,11 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_consensus::RequestId;
 use byzantine_consensus::limits::BLOB_BYTES;
+use tokio::time::Instant;
 
 /// What one address may have in flight, requests and answers; one request always may be.
 const SHARE_BYTES: u64 = 1 << 20;

@@ -5,7 +5,9 @@
 //! disruption budget counts only readiness, so the replica stays unready until then. After that,
 //! lost links do not make it unready, since clients would have nowhere else to go.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// How long a replica that is linked to a quorum waits for the other running peers to dial it. A
 /// faulty peer may never do so.

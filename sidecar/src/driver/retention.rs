@@ -2,7 +2,7 @@
 //! is nearly full.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::error::SidecarError;
 use byzantine_base::telemetry::unix_milliseconds;
@@ -13,7 +13,7 @@ use byzantine_store::disk_space::{DiskMonitor, FreeSpace};
 use byzantine_store::ledger::Dispensable;
 use byzantine_store::snapshots::Snapshots;
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::{Driver, WorldParts};
 

@@ -4,9 +4,10 @@
 //! from a request's submission until its certificate.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_consensus::Sequence;
+use tokio::time::Instant;
 
 /// Sequences that are timed at once; more than the core's window.
 const TIMED: usize = 1024;

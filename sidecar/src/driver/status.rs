@@ -1,7 +1,5 @@
 //! Where the replica stands, for the admin server: renewed fifty times a second at most.
 
-use std::time::Instant;
-
 use byzantine_base::telemetry::integer;
 use byzantine_base::telemetry::status::{ScheduleStatus, SuccessorStatus};
 use byzantine_consensus::limits::WINDOW;
@@ -9,6 +7,7 @@ use byzantine_consensus::{ScheduleStanding, Standing, Status};
 use byzantine_peers::is_guest;
 use byzantine_proof::ReplicaId;
 use byzantine_status::BehaviorAdoption;
+use tokio::time::Instant;
 
 use super::rejoining::Links;
 use super::{Driver, SNAPSHOT_INTERVAL};

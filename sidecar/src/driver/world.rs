@@ -6,7 +6,7 @@ mod reads;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use blob_exchange::Lacking;
 use byzantine_base::config::Behavior;
@@ -36,6 +36,7 @@ use byzantine_submission::{AppHealth, Proved};
 use reads::Reads;
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
 
 use super::clients::Clients;
 use super::comparison::{Comparison, Effect};

@@ -1,7 +1,7 @@
 //! Applies the section `ledger` of the configuration to a ledger that has just been opened.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_config::{Config, History};
 use byzantine_consensus::Sequence;
@@ -9,6 +9,7 @@ use byzantine_proof::Chain;
 use byzantine_store::disk_space::Space;
 use byzantine_store::ledger::{Ledger, LedgerError};
 use byzantine_store::ledger_archive::Archiver;
+use tokio::time::Instant;
 
 use super::Stores;
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::config::limits::VOTE_LIFETIME_MS;
 use byzantine_base::message::point_request::{self, Signed};
@@ -25,6 +25,7 @@ pub(super) use last_point::LastPointTaker;
 use report::Reporter;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 /// Between two looks at the administrator's files.
 const PERIOD: Duration = Duration::from_millis(250);

@@ -6,7 +6,7 @@
 use std::error::Error;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{fs, io};
 
 use byzantine_base::runtime::tasks::run_blocking;
@@ -18,6 +18,7 @@ use byzantine_store::leftovers;
 use byzantine_store::purge::Purge;
 use byzantine_submission::AppHealth;
 use tokio::sync::{mpsc, oneshot, watch};
+use tokio::time::Instant;
 
 use super::{Foundation, Stores};
 use crate::transfer::HorizonCommand;

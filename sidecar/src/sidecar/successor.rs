@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::message::rules::HttpRules;
 use byzantine_base::runtime::interposer::Isolation;
@@ -15,6 +15,7 @@ use byzantine_store::configurations::Configurations;
 use byzantine_store::keystore::Keystore;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use super::identity::address_of;
 use crate::driver::{Proposal, Snapshot, Successor};

@@ -1,10 +1,11 @@
 //! Exports the state of the replica's volumes, as metrics and for its status.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::telemetry::integer;
 use byzantine_store::app_volume::AppVolume;
+use tokio::time::Instant;
 
 use super::Stores;
 

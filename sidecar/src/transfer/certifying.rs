@@ -2,7 +2,7 @@
 //! which a certified leaf names the state.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::runtime::backoff::Backoff;
 use byzantine_base::runtime::tasks::run_blocking;
@@ -10,6 +10,7 @@ use byzantine_consensus::Sequence;
 use byzantine_recovery::Trust;
 use byzantine_recovery::differences::Event;
 use byzantine_store::snapshots::Manifest;
+use tokio::time::Instant;
 
 use super::{Ended, Transfer};
 

@@ -1,7 +1,7 @@
 //! Rules 89 to 93: tells the other members whether this one votes, wants a turn, and for which
 //! snapshots it vouches.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_proof::{Digest, ReplicaId};
@@ -9,6 +9,7 @@ use byzantine_recovery::differences::{Claim, Event};
 use byzantine_store::snapshots::Manifest;
 use byzantine_submission::AppHealth;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::{Ended, HorizonCommand, Transfer};
 

@@ -12,7 +12,7 @@ mod tests;
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
@@ -23,6 +23,7 @@ use byzantine_store::snapshots::{SnapshotError, Snapshots};
 use comparison::Comparisons;
 use fetch::{Fetch, Purpose};
 use reports::Reports;
+use tokio::time::Instant;
 
 /// How often an unchanged report is repeated, since a link may have lost it.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);

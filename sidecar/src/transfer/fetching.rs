@@ -1,12 +1,13 @@
 //! Bringing a snapshot over: whom to believe, and chunk by chunk from all who offer it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, ReplicaId};
 use byzantine_recovery::Downloader;
 use byzantine_store::snapshots::{Manifest, Part};
+use tokio::time::Instant;
 
 use super::{Ended, MAX_OFFERS, Message, Transfer};
 

@@ -5,13 +5,14 @@
 //! core rests meanwhile: the ledger moves without it. Where f+1 peers have pruned the entries too, the
 //! ledger continues at an anchor.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_consensus::{CheckpointCertificate, Entries, Follower, LedgerState};
 use byzantine_proof::ReplicaId;
 use byzantine_recovery::{AnchorSearch, is_pruned_by_peers};
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::{Command, Ended, HorizonCommand, Message, TICK, Transfer};
 

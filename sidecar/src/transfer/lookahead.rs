@@ -5,12 +5,12 @@
 //! bodies, checked against their certificates and dropped: the ledger gets them later, with bodies.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Instant;
 
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_consensus::{Entries, Follower, Sequence, Settled};
 use byzantine_proof::{Digest, ReplicaId, ResponseLeaf};
 use byzantine_store::snapshots::Manifest;
+use tokio::time::Instant;
 
 use super::following::ASK_TIMEOUT;
 use super::{Ended, Message, TICK, Transfer};

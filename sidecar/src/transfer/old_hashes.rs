@@ -3,13 +3,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Instant;
 
 use byzantine_base::config::limits::FETCHED_HASHES;
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_proof::ReplicaId;
 use byzantine_store::ledger::OldHashes;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::following::ASK_TIMEOUT;
 use super::horizon::HorizonMessage;

@@ -2,12 +2,13 @@
 //! skips and kept files.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_proof::ReplicaId;
 use byzantine_store::directory_snapshots::{DirectorySnapshots, Peers, PointReport};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::{Ended, HorizonCommand, Transfer, TransferParts};
 

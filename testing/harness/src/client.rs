@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_proof::{
@@ -13,6 +13,7 @@ use byzantine_proof::{
 };
 use http::Request;
 use http_body_util::Full;
+use tokio::time::Instant;
 
 use crate::exchange::{Http, Received};
 

@@ -1,7 +1,9 @@
 //! Waiting for what must come true, with a deadline so generous that only a defect misses it.
 
 use std::fmt::Debug;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// Until when something must have happened, unless a test says otherwise.
 pub const DEADLINE: Duration = Duration::from_secs(90);

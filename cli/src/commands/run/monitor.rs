@@ -541,7 +541,7 @@ impl ProcessMonitor {
             if !wanted.was_outvoted {
                 return wanted;
             }
-            let now = Instant::now();
+            let now = tokio::time::Instant::now();
             if let Some(pause) = rebuilds.schedule(now).filter(|pause| !pause.is_zero()) {
                 let (what, pause) = (&self.launch.what, humantime::format_duration(pause));
                 let text = format!("{what} has diverged again; the next rebuild is in {pause}");

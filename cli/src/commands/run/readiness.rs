@@ -68,7 +68,7 @@ pub(super) async fn wants_restart(status: &Uri, rebuilds: &mut RebuildBackoff) -
         };
         let app = &status.app;
         if app.healthy {
-            rebuilds.agrees(Instant::now().into_std());
+            rebuilds.agrees(Instant::now());
         }
         // Another process of the same app would replay with the same result.
         if app.diverged && !app.replay_mismatch {

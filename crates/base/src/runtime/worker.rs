@@ -2,10 +2,18 @@
 //!
 //! On a shared runtime, each hand-over between such tasks may wake another thread.
 
+use std::cell::Cell;
+
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
 
 use crate::error::SidecarError;
+
+thread_local! {
+    /// Set by a test that steps whole sidecars by a paused clock. A sidecar that such a thread runs
+    /// keeps its driver and its workers on its own runtime.
+    pub static IS_STEPPED: Cell<bool> = const { Cell::new(false) };
+}
 
 /// Dropping it ends its tasks, without waiting for them.
 pub struct Worker {
@@ -19,6 +27,10 @@ impl Worker {
         name: &str,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> Result<Self, SidecarError> {
+        if IS_STEPPED.get() {
+            let (task, runtime) = (tokio::spawn(task), None);
+            return Ok(Self { task, runtime });
+        }
         let mut builder = Builder::new_multi_thread();
         let runtime = builder
             .worker_threads(1)

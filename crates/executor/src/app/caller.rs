@@ -6,7 +6,7 @@
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 use byzantine_base::config::limits::{CONCURRENT_READS, buffered_bytes};
 use byzantine_base::config::{App, StateKind};
@@ -30,6 +30,7 @@ use byzantine_store::serving_record::ServingRecord;
 use byzantine_store::void_log::position;
 use byzantine_submission::readers::is_for_reader;
 use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::Instant;
 
 use super::client::AppClient;
 use super::failure::CallFailure;

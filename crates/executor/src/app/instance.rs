@@ -8,10 +8,11 @@ use std::io::Read as _;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::config::{App, StateKind};
 use byzantine_base::runtime::tasks::lock;
+use tokio::time::Instant;
 
 use super::custody::Custody;
 use super::listening::ListeningSockets;

@@ -10,7 +10,7 @@ pub(crate) mod ports;
 use std::ops::Range;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_base::message::outcall::{OutcallRequest, OutcallResponse};
@@ -26,6 +26,7 @@ use byzantine_status::OutcallOutcome;
 use http::HeaderValue;
 use log::{Lost, OutcallLog};
 use ports::{Asked, Desk, Ports};
+use tokio::time::Instant;
 
 use super::failure::CallFailure;
 use super::stamp::summary;

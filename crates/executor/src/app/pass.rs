@@ -7,12 +7,13 @@
 //! A replay prepares its calls too, but checks each response before the next call.
 
 use std::collections::VecDeque;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::message::response::{AppBody, Received};
 use byzantine_consensus::limits::INLINE_BYTES;
 use byzantine_consensus::{Execution, Place};
 use byzantine_proof::RequestBase;
+use tokio::time::Instant;
 
 use super::caller::{CallResult, Caller, OrderedCall};
 use super::instance::Instance;

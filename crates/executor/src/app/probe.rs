@@ -7,7 +7,7 @@
 use std::io::ErrorKind;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::config::App;
 use byzantine_base::runtime::backoff::Backoff;
@@ -19,6 +19,7 @@ use byzantine_status::Cause;
 use byzantine_status::direct_calls::{IF_UNREACHED, UNREACHED};
 use http::StatusCode;
 use serde::Deserialize;
+use tokio::time::Instant;
 
 use super::client::AppClient;
 use super::failure::CallFailure;

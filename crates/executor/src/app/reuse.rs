@@ -6,12 +6,12 @@
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
-use std::time::Instant;
 
 use byzantine_base::runtime::tasks::lock;
 use byzantine_consensus::Place;
 use byzantine_status::{Cause, RequestPosition};
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use super::instance::Instance;
 use super::plain_connection::PlainConnection;

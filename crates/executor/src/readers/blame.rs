@@ -3,9 +3,10 @@
 //! The cause is in the reader's memory, in the files, or in an app whose readers never agree. Any
 //! client can repeat the last, so each remedy is tried once in a while and no more.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_consensus::Sequence;
+use tokio::time::Instant;
 
 /// For how long a remedy counts as tried.
 const PERIOD: Duration = Duration::from_hours(1);

@@ -2,7 +2,9 @@
 //!
 //! That shows a cache which writes do not reach, if one of the compared reads happens to use it.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// The reads before the first check. Each check multiplies them by four, up to [`LONGEST_GAP`].
 const FIRST_GAP: usize = 50;

@@ -1,7 +1,7 @@
 //! One reader: its supervisor, its starts, and what the result of a call to it means.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::error::SidecarError;
 use byzantine_base::message::response::AppBody;
@@ -12,7 +12,7 @@ use byzantine_consensus::Outcome;
 use byzantine_determinism::reader::Reach;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::Reads;
 use super::locks::locked_file;

@@ -1,9 +1,10 @@
 //! Delays repeated rebuilds of an outvoted app. Without a delay, an app that keeps diverging would
 //! replay its history continuously.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::runtime::backoff::Backoff;
+use tokio::time::Instant;
 
 /// The pause before the second rebuild; the first has none.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);

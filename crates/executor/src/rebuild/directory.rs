@@ -4,7 +4,7 @@
 //! point. After a crash or a divergence, the files are restored from a snapshot and the later calls
 //! are replayed.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::error::LedgerError;
 use byzantine_consensus::Sequence;
@@ -12,6 +12,7 @@ use byzantine_recovery::PointCause;
 use byzantine_recovery::directory::{self, Passage};
 use byzantine_recovery::replay::Event;
 use byzantine_store::directory_snapshots::RestartPoint;
+use tokio::time::Instant;
 
 use super::tracker::Tracker;
 use crate::app::app_state::AppState;

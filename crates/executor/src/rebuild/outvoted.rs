@@ -3,13 +3,14 @@
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::telemetry::unix_milliseconds;
 use byzantine_consensus::{Answer, Execution, Outcome, Sequence};
 use byzantine_recovery::differences::Event;
 use byzantine_store::conduct::SharedConduct;
 use byzantine_store::versions::{FAILED_IN_DISPUTE, OUTVOTED};
+use tokio::time::Instant;
 
 use super::Rebuilder;
 use super::strategy::Strategy;

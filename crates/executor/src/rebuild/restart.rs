@@ -1,11 +1,12 @@
 //! Restarts an app that hangs or fails in a replay, and detects an app that has exited. Nothing
 //! here changes the app's data.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::config::StateKind;
 use byzantine_base::telemetry::detail::Detail;
 use byzantine_recovery::replay::{End, Event};
+use tokio::time::Instant;
 
 use super::tracker::{Restarter, Tracker};
 use crate::app::app_state::AppState;

@@ -2,13 +2,13 @@
 
 use std::ops::Range;
 use std::sync::Arc;
-use std::time::Instant;
 
 use byzantine_base::config::StateKind;
 use byzantine_base::telemetry::detail::Detail;
 use byzantine_consensus::Sequence;
 use byzantine_store::snapshots::{Floor, Snapshots};
 use byzantine_submission::Diverged;
+use tokio::time::Instant;
 
 use crate::app::app_state::AppState;
 use crate::app::caller::Caller;

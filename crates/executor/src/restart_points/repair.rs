@@ -2,13 +2,14 @@
 //! is compared with those of the other members, and replaced if theirs prevails.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_proof::Digest;
 use byzantine_recovery::differences::{Choice, Event};
 use byzantine_recovery::directory;
 use byzantine_store::directory_snapshots::RestartPoint;
+use tokio::time::Instant;
 
 use super::RestartPoints;
 use crate::app::health::Health;

@@ -5,12 +5,13 @@
 //! is not pruned.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_recovery::directory::Passage;
 use byzantine_status::Cause;
 use byzantine_store::directory_snapshots::{RestartPoint, Topic};
+use tokio::time::Instant;
 
 use super::RestartPoints;
 use crate::app::health::Health;

@@ -2,7 +2,7 @@
 //! the pause.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::config::StateKind;
 use byzantine_base::runtime::tasks::run_blocking;
@@ -11,6 +11,7 @@ use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, Handover, Switch};
 use byzantine_store::directory_snapshots::RestartPoint;
 use byzantine_store::snapshots::Snapshots;
+use tokio::time::Instant;
 
 use super::command::Ordered;
 use crate::Executor;

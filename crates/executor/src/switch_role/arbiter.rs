@@ -1,7 +1,7 @@
 //! Decides how this member wants a pause to end, and reports where its app version stands.
 
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::telemetry::status::{AppVersionStatus, VersionPhase};
 use byzantine_base::telemetry::unix_milliseconds;
@@ -9,6 +9,7 @@ use byzantine_proof::{Change, Configuration, Switch};
 use byzantine_recovery::is_outnumbered;
 use byzantine_submission::AppHealth;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::failure::FailureRecord;
 use super::{Attempt, Pause, Reached, Role, Roles};

@@ -6,11 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::runtime::tasks::lock;
 use byzantine_consensus::Blob;
 use byzantine_proof::Digest;
+use tokio::time::Instant;
 
 /// Bodies that are fetched at a time. Whoever needs another one reports it again.
 const WANTED: usize = 256;

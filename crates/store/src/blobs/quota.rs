@@ -8,11 +8,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::runtime::tasks::lock;
 use byzantine_consensus::Blob;
 use byzantine_proof::{Digest, ReplicaId};
+use tokio::time::Instant;
 
 use crate::disk_space::Space;
 

@@ -6,11 +6,12 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::error::SnapshotError;
 use byzantine_proof::{Digest, ReplicaId};
 use byzantine_recovery::{DirectoryRetention, DirectoryStanding, Floor};
+use tokio::time::Instant;
 
 use super::files::failed;
 use super::shutdown::Shutdown;

@@ -2,13 +2,14 @@
 //! kept files. Its encoding must stay compatible between releases.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_base::message::point_request::Signed;
 use byzantine_proof::{Digest, Membership, ReplicaId};
 use byzantine_recovery::SkipReport;
 use byzantine_recovery::directory::{Condition, Report, Seat, Stop};
+use tokio::time::Instant;
 
 use super::Kept;
 use super::skipped::MAX_RUNS;

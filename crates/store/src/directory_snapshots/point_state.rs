@@ -5,12 +5,13 @@
 //! peers.
 
 use std::sync::{Mutex, MutexGuard};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::runtime::tasks::lock;
 use byzantine_recovery::directory::{Event, Member, View};
 use byzantine_status::PointStatus;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::{DirectorySnapshots, Peers, PointReport};
 

@@ -4,13 +4,14 @@
 //! there is room for, and asks for the others.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_base::config::limits::OFFERED_BYTES;
 use byzantine_consensus::limits::{BLOB_BYTES, NAMES, SEQUENCES};
 use byzantine_consensus::{Ask, Blob, Frame, Recipients, Request};
 use byzantine_proof::ReplicaId;
+use tokio::time::Instant;
 
 use super::DriverIo;
 

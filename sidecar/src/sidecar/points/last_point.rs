@@ -3,7 +3,7 @@
 //! If the point fails or takes too long, the stop goes on, and the next start keeps the files.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::message::point_request::has_requested_points;
 use byzantine_proof::Chain;
@@ -11,6 +11,7 @@ use byzantine_recovery::directory::{Event, View};
 use byzantine_store::directory_snapshots::{DirectorySnapshots, Shutdown};
 use byzantine_submission::AppHealth;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 /// From the stop signal until the point is given up. The driver's own limit is three seconds later.
 const LIMIT: Duration = Duration::from_secs(15);

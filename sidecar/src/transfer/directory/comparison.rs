@@ -1,11 +1,12 @@
 //! Names the files in which a local snapshot differs, by fetching the listing of a peer's, and then
 //! the chunks that may explain why. Before that, a [`Survey`] gets the listings of all peers.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_base::telemetry::status::DirectoryDifference;
 use byzantine_proof::{Digest, ReplicaId};
 use byzantine_store::directory_snapshots::{DirectorySnapshots, Explanation, Summary};
+use tokio::time::Instant;
 
 use super::DirectoryMessage;
 use super::reports::Reports;

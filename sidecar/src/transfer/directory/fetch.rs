@@ -1,12 +1,12 @@
 //! Fetches the chunks of one directory snapshot.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use byzantine_proof::{Digest, ReplicaId};
 use byzantine_recovery::Downloader;
 use byzantine_store::directory_snapshots::{DirectorySnapshots, Download, Offer};
 use byzantine_store::snapshots::SnapshotError;
+use tokio::time::Instant;
 
 use super::{DirectoryMessage, Outbox};
 

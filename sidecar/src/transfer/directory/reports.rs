@@ -1,11 +1,12 @@
 //! The snapshots that each peer has reported, and what follows from their number.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use byzantine_proof::{Digest, ReplicaId};
 use byzantine_recovery::differences::{Holding, Holdings};
 use byzantine_store::directory_snapshots::{Offer, Summary};
+use tokio::time::Instant;
 
 /// How long a report counts, since its sender may have stopped.
 const LIFETIME: Duration = Duration::from_secs(10);

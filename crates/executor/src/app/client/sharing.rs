@@ -1,10 +1,9 @@
 //! Passes a connection from one call to the next or closes it, and notices a server that breaks its
 //! declaration of `connections: Reuse`. `reuse.rs` holds the state.
 
-use std::time::Instant;
-
 use http::StatusCode;
 use tokio::io::AsyncRead;
+use tokio::time::Instant;
 
 use super::{AppClient, EXIT_GRACE, Earlier, MAX_IDLE_TIME};
 use crate::app::failure::CallFailure;

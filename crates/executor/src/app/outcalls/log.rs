@@ -1,7 +1,7 @@
 //! Where the outcomes of outcalls are looked up: in a replica's log, or among an auditor's records.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_base::message::outcall::OutcallRequest;
@@ -12,6 +12,7 @@ use byzantine_status::OutcallOutcome;
 use byzantine_store::blobs::BlobStore;
 use byzantine_store::ledger::{History, LedgerError};
 use byzantine_submission::outcalls::{Known, OutcallExchange};
+use tokio::time::Instant;
 
 /// How often an outcome is looked for without news. A state transfer extends the ledger by itself, and a
 /// damaged body is fetched again.
