@@ -9,8 +9,9 @@ use std::time::Duration;
 use byzantine_base::error::SidecarError;
 #[cfg(target_os = "linux")]
 use byzantine_config::Config;
+pub(crate) use byzantine_recovery::Order;
 use clap::Args;
-pub(crate) use replicas::{Order, Replicas};
+pub(crate) use replicas::Replicas;
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::Kubectl;

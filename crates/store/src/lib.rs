@@ -24,7 +24,7 @@ pub mod ledger;
 pub mod ledger_archive;
 pub mod ledger_copy;
 pub mod leftovers;
-pub mod point_orders;
+pub mod orders;
 pub mod purge;
 pub mod quarantine;
 pub mod reader_record;
@@ -36,7 +36,6 @@ pub mod serving_record;
 pub mod snapshots;
 pub mod version_settings;
 pub mod versions;
-pub mod void_approval;
 pub mod void_log;
 
 pub use handed_over::handed_over;

@@ -20,7 +20,7 @@ use byzantine_store::directory;
 use byzantine_store::evidence::EvidenceStore;
 use byzantine_store::journal::JournalLog;
 use byzantine_store::keystore::Keystore;
-use byzantine_store::void_approval::VoidApproval;
+use byzantine_store::orders::Orders;
 use byzantine_submission::reads::{ReadPort, Reader};
 use byzantine_submission::{Driver, Submission};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -269,7 +269,7 @@ impl Seat<'_> {
                 member: self.id,
                 key: self.keys.vote.clone(),
                 driver: driver.clone(),
-                approval: VoidApproval::of(&self.foundation.config.data),
+                orders: Orders::of(&self.foundation.config.data),
                 view: shared.voids.subscribe(),
                 health: shared.health.clone(),
             };
@@ -318,6 +318,7 @@ impl Seat<'_> {
             health: shared.health.clone(),
             conduct: Arc::clone(stores.snapshots.conduct()),
             data: config.data.clone(),
+            orders: Orders::of(&config.data),
             can_request: has_requested_points(self.configuration()),
             is_crash_safe: config.directory.as_ref()?.crash_safe,
         })

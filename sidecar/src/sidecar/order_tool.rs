@@ -1,70 +1,26 @@
 //! What `byz void`, `byz snapshot`, `byz recover --from-files` and `byz exec` run in a pod, since the
-//! images have no shell. Each subcommand writes a file that the running sidecar polls, or prints one.
+//! images have no shell.
 
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use byzantine_config::{CommandResult, Config};
-use byzantine_proof::Digest;
-use byzantine_recovery::Position;
-use byzantine_store::point_orders::{FilesApproval, FilesRequest, PauseRequest, SnapshotRequest};
-use byzantine_store::void_approval::VoidApproval;
-use clap::{Args, Parser};
+use byzantine_recovery::{Order, OrderKind};
+use byzantine_store::orders::Orders;
+use clap::Parser;
 
-use super::tool::exit_code;
+use super::tool::{exit_code, subcommand};
 
+/// Store an order of the administrator, or print the result of the last `byz exec`. Only `byz` runs
+/// this.
 #[derive(Debug, Parser)]
-#[command(name = "byzantine-sidecar")]
-enum Order {
-    /// Print how the last command of `byz exec` has ended here, as JSON.
-    CommandResult {
-        #[command(flatten)]
-        replica: Replica,
-    },
-    /// Approve voiding the request at which this replica's replay has stopped.
-    Void {
-        /// The request, as the replica's status names it.
-        #[arg(value_name = "SEQUENCE.INDEX")]
-        request: Position,
-        #[command(flatten)]
-        replica: Replica,
-    },
-    /// Ask for a restart point.
-    RequestSnapshot {
-        /// The call that the snapshot must contain.
-        covering: u64,
-        #[command(flatten)]
-        replica: Replica,
-    },
-    /// Stop the app in order and keep its files, if too many other replicas' replays differ.
-    RequestFiles {
-        #[command(flatten)]
-        replica: Replica,
-    },
-    /// Stop the app at a restart point and keep its files. It resumes unless this is repeated.
-    RequestPause {
-        /// The call that the files must contain; without it, the pause ends.
-        covering: Option<u64>,
-        #[command(flatten)]
-        replica: Replica,
-    },
-    /// Approve continuing from kept files, or from another replica's snapshot.
-    ApproveFiles {
-        /// Their digest, as the replica's status names it.
-        #[arg(value_parser = parse_digest)]
-        digest: Digest,
-        /// They have every write up to this call.
-        finished: u64,
-        /// Approve them even if they lack an acknowledged write.
-        #[arg(long)]
-        accept_loss: bool,
-        #[command(flatten)]
-        replica: Replica,
-    },
-}
-
-#[derive(Debug, Args)]
-struct Replica {
+struct Command {
+    /// The order's arguments.
+    arguments: Vec<String>,
+    /// Approve files even if they lack an acknowledged write.
+    #[arg(long)]
+    accept_loss: bool,
     /// The sidecar's configuration.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
@@ -73,48 +29,35 @@ struct Replica {
     replica: Option<u8>,
 }
 
-/// Runs the subcommand `void`, `request-snapshot`, `request-files`, `request-pause`, `approve-files` or
-/// `command-result`, if the process was started with it.
+/// Runs the subcommand of an [`Order`], or `command-result`, if the process was started with it.
 pub fn run_order_tool() -> Option<ExitCode> {
-    let first = std::env::args_os().nth(1)?;
-    if !<Order as clap::Subcommand>::has_subcommand(first.to_str()?) {
-        return None;
+    if let Some(command) = subcommand::<Command>("command-result") {
+        return Some(exit_code(
+            "cannot print it: ",
+            command.in_data(print_result),
+        ));
     }
-    Some(exit_code("cannot record it: ", Order::parse().record()))
+    let name = std::env::args_os().nth(1)?.into_string().ok()?;
+    let kind = OrderKind::of_subcommand(&name)?;
+    let command: Command = subcommand(&name)?;
+    let order = Order::of_command(kind, &command.arguments.join(" "), command.accept_loss);
+    let order = order.ok_or_else(|| {
+        format!("the arguments of `{name}` are not valid; use the byz of the sidecar's release")
+    });
+    let given = order.and_then(|order| command.in_data(|data| Orders::of(data).give(order)));
+    Some(exit_code("cannot record it: ", given))
 }
 
-impl Order {
-    fn record(&self) -> Result<(), String> {
-        let (Self::Void { replica, .. }
-        | Self::RequestSnapshot { replica, .. }
-        | Self::CommandResult { replica }
-        | Self::RequestFiles { replica }
-        | Self::RequestPause { replica, .. }
-        | Self::ApproveFiles { replica, .. }) = self;
-        let config = Config::load_for(&replica.config, replica.replica);
+impl Command {
+    fn in_data(&self, act: impl FnOnce(&Path) -> io::Result<()>) -> Result<(), String> {
+        let config = Config::load_for(&self.config, self.replica);
         let data = config.map_err(|error| error.to_string())?.data;
-        let written = match *self {
-            Self::CommandResult { .. } => print(&data.join(CommandResult::FILE)),
-            Self::Void { request, .. } => VoidApproval::of(&data).give(request),
-            Self::RequestSnapshot { covering, .. } => SnapshotRequest::of(&data).make(covering),
-            Self::RequestFiles { .. } => FilesRequest::of(&data).make(),
-            Self::RequestPause { covering, .. } => PauseRequest::of(&data).set(covering),
-            Self::ApproveFiles {
-                digest,
-                finished,
-                accept_loss,
-                ..
-            } => FilesApproval::of(&data).give(digest, finished, accept_loss),
-        };
-        written.map_err(|error| format!("{}: {error}", data.display()))
+        act(&data).map_err(|error| format!("{}: {error}", data.display()))
     }
 }
 
-fn print(file: &std::path::Path) -> std::io::Result<()> {
-    let copy = |mut file| std::io::copy(&mut file, &mut std::io::stdout()).map(drop);
-    byzantine_files::ignore_missing(std::fs::File::open(file).and_then(copy))
-}
-
-fn parse_digest(text: &str) -> Result<Digest, &'static str> {
-    Digest::from_hex(text).ok_or("a digest has 64 lower-case hexadecimal digits")
+fn print_result(data: &Path) -> io::Result<()> {
+    let copy = |mut file| io::copy(&mut file, &mut io::stdout()).map(drop);
+    let file = std::fs::File::open(data.join(CommandResult::FILE));
+    byzantine_files::ignore_missing(file.and_then(copy))
 }

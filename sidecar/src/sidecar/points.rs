@@ -14,12 +14,12 @@ use byzantine_base::message::point_request::{self, Signed};
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_executor::AcknowledgedWrites;
 use byzantine_proof::{ReplicaId, SecretKey};
-use byzantine_recovery::RestartPlace;
 use byzantine_recovery::directory::{Condition, Duty, Event, Report, View};
+use byzantine_recovery::{OrderKind, RestartPlace};
 use byzantine_store::conduct::SharedConduct;
 use byzantine_store::directory_snapshots::{DirectorySnapshots, Kept, Peers, PointReport};
 use byzantine_store::ledger::Ledger;
-use byzantine_store::point_orders::{FilesApproval, FilesRequest, PauseRequest, SnapshotRequest};
+use byzantine_store::orders::Orders;
 use byzantine_submission::{AppHealth, Driver};
 pub(super) use last_point::LastPointTaker;
 use report::Reporter;
@@ -49,6 +49,7 @@ pub(super) struct PointMember {
     pub(super) health: watch::Receiver<AppHealth>,
     pub(super) conduct: Arc<SharedConduct>,
     pub(super) data: PathBuf,
+    pub(super) orders: Orders,
     /// Whether the configuration has requested points and agreed skips.
     pub(super) can_request: bool,
     pub(super) is_crash_safe: bool,
@@ -118,10 +119,7 @@ impl PointMember {
             (self.conduct.is_active(), self.conduct.newest_agreed());
         view.opposed = self.conduct.opposed();
         view.staged = self.store.staged().map(|it| it.digest());
-        view.demanded = SnapshotRequest::of(&self.data).covering();
-        view.is_asked_for_files = FilesRequest::of(&self.data).is_made();
-        view.pause = PauseRequest::of(&self.data).covering();
-        view.approval = FilesApproval::of(&self.data).read();
+        self.orders.add_to(&mut view);
         view.is_approval_used = view.approval.is_some_and(|approved| {
             self.store.offers().iter().any(|offer| {
                 let summary = &offer.summary;
@@ -148,8 +146,8 @@ impl PointMember {
         while let Some(duty) = next() {
             let mut done = Ok(());
             match duty {
-                Duty::WithdrawApproval => done = FilesApproval::of(&self.data).withdraw(),
-                Duty::WithdrawRequest => done = FilesRequest::of(&self.data).withdraw(),
+                Duty::WithdrawApproval => done = self.orders.withdraw(OrderKind::Files),
+                Duty::WithdrawRequest => done = self.orders.withdraw(OrderKind::Stop),
                 Duty::Check(after) => {
                     point_state.tell(Event::Checked(self.first_write(search, after).await));
                 }

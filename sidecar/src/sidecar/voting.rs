@@ -7,8 +7,8 @@ use std::time::Duration;
 use byzantine_base::config::limits::VOTE_LIFETIME_MS;
 use byzantine_base::message::void_vote::{Ground, VoidVote};
 use byzantine_proof::{ReplicaId, SecretKey};
-use byzantine_recovery::{Position, Voter};
-use byzantine_store::void_approval::VoidApproval;
+use byzantine_recovery::{OrderKind, Position, Voter};
+use byzantine_store::orders::Orders;
 use byzantine_submission::voids::VoidView;
 use byzantine_submission::{AppHealth, Driver};
 use tokio::sync::watch;
@@ -24,7 +24,7 @@ pub(super) struct Voting {
     pub(super) member: ReplicaId,
     pub(super) key: SecretKey,
     pub(super) driver: Driver,
-    pub(super) approval: VoidApproval,
+    pub(super) orders: Orders,
     pub(super) view: watch::Receiver<VoidView>,
     pub(super) health: watch::Receiver<AppHealth>,
 }
@@ -41,7 +41,7 @@ impl Voting {
             if !self.health.borrow().healthy {
                 may_be_approved = true;
             } else if may_be_approved {
-                may_be_approved = self.approval.withdraw().is_err();
+                may_be_approved = self.orders.withdraw(OrderKind::Void).is_err();
             }
             for (ground, voter) in &mut voters {
                 self.vote_if_due(*ground, voter).await;
@@ -91,6 +91,6 @@ impl Voting {
 
     fn approved(&self) -> Option<Position> {
         let blocker = self.view.borrow().blocker.as_ref()?.call;
-        self.approval.call().filter(|call| *call == blocker)
+        self.orders.approve_void(blocker).then_some(blocker)
     }
 }

@@ -15,6 +15,7 @@ mod leaf;
 mod listing;
 mod manifest;
 mod migration;
+mod order;
 mod pack;
 mod plain;
 mod point;
@@ -38,7 +39,7 @@ pub type Check = fn(&[u8]);
 
 /// Decoders of bytes that somebody else wrote, with their names, which are also those of their
 /// corpora.
-pub const DECODERS: [(&str, Check); 32] = [
+pub const DECODERS: [(&str, Check); 33] = [
     ("anchor", anchor::check),
     ("archive", archive::check),
     ("backup", backup::check),
@@ -54,6 +55,7 @@ pub const DECODERS: [(&str, Check); 32] = [
     ("listing", listing::check),
     ("manifest", manifest::check),
     ("migration", migration::check),
+    ("order", order::check),
     ("pack", pack::check),
     ("plain", plain::check),
     ("point", point::check),

@@ -1,13 +1,14 @@
 //! The replicas for which an administrator speaks: one sidecar, those of `byz run`, or a service's pods.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use byzantine_cli_base::files::paths::ReplicaDirectory;
 use byzantine_cli_base::output;
 use byzantine_config::CommandResult;
-use byzantine_proof::Digest;
-use byzantine_recovery::Position;
+use byzantine_recovery::Order;
+#[cfg(target_os = "linux")]
+use byzantine_store::orders::Orders;
 use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 
@@ -15,7 +16,7 @@ use super::{ServiceArguments, data_words, pod_words};
 use crate::client::http_client::{HttpClient, document, parse_url};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::resource::pods;
-use crate::kubernetes::kubectl::{Kubectl, POD_CONFIG, REQUEST_TIMEOUT, failure};
+use crate::kubernetes::kubectl::{Kubectl, KubectlError, POD_CONFIG, REQUEST_TIMEOUT, failure};
 use crate::service::activity::has_no_sidecar;
 use crate::service::data::{self, ServiceRecord};
 
@@ -38,23 +39,6 @@ struct Replica {
 enum Place {
     Local { admin: String, data: PathBuf },
     Pod { cluster: Kubectl, pod: String },
-}
-
-/// What an administrator leaves in a replica's data directory for its sidecar.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Order {
-    Void(Position),
-    /// Asks for a snapshot that has this call.
-    Snapshot(u64),
-    /// Asks to stop a serving app in order, and to keep its files.
-    Stop,
-    /// Asks to do that at a restart point that has this call, for a limited time; `None` ends it.
-    Pause(Option<u64>),
-    Files {
-        digest: Digest,
-        finished: u64,
-        accepts_loss: bool,
-    },
 }
 
 impl Replicas {
@@ -159,15 +143,7 @@ impl Replica {
     async fn command_result(&self) -> Option<CommandResult> {
         let text = match &self.place {
             Place::Local { data, .. } => std::fs::read(data.join(CommandResult::FILE)).ok()?,
-            Place::Pod { cluster, pod } => {
-                let line = format!("command-result {POD_CONFIG} --replica={}", self.number);
-                let words: Vec<&str> = line.split(' ').collect();
-                cluster
-                    .run_sidecar(pod, &words, REQUEST_TIMEOUT)
-                    .await
-                    .ok()?
-                    .stdout
-            }
+            Place::Pod { cluster, pod } => self.run(cluster, pod, "command-result").await.ok()?,
         };
         serde_json::from_slice(&text).ok()
     }
@@ -179,14 +155,15 @@ impl Replica {
         };
         let failed = |why, next| failure(format!("cannot record the {what} in {why}"), next);
         match &self.place {
-            Place::Local { data, .. } => order.write(data).map_err(|error| {
+            #[cfg(target_os = "linux")]
+            Place::Local { data, .. } => Orders::of(data).give(order).map_err(|error| {
                 let next = "run this as the sidecar's user, and check its disk";
                 failed(format!("{}: {error}", data.display()), next)
             })?,
+            #[cfg(not(target_os = "linux"))]
+            Place::Local { .. } => return Err(CliError::NeedsLinux),
             Place::Pod { cluster, pod } => {
-                let line = format!("{} {POD_CONFIG} --replica={}", order.words(), self.number);
-                let words: Vec<&str> = line.split(' ').collect();
-                let ran = cluster.run_sidecar(pod, &words, REQUEST_TIMEOUT).await;
+                let ran = self.run(cluster, pod, &order.to_command()).await;
                 ran.map(drop).map_err(|why| {
                     let next = "check that you may create pods/exec, and run this again";
                     failed(format!("pod/{pod}: {why}"), next)
@@ -194,6 +171,16 @@ impl Replica {
             }
         }
         Ok(self.number)
+    }
+
+    /// Runs a subcommand of the sidecar in its pod, and returns the output.
+    async fn run(&self, cluster: &Kubectl, pod: &str, line: &str) -> Result<Vec<u8>, KubectlError> {
+        let line = format!("{line} {POD_CONFIG} --replica={}", self.number);
+        let words: Vec<&str> = line.split(' ').collect();
+        Ok(cluster
+            .run_sidecar(pod, &words, REQUEST_TIMEOUT)
+            .await?
+            .stdout)
     }
 
     async fn ask<T: DeserializeOwned>(&self, page: &str) -> Result<T, String> {
@@ -213,54 +200,5 @@ impl Replica {
                 status.map_err(|why| format!("pod/{pod}: {why}"))
             }
         }
-    }
-}
-
-impl Order {
-    /// The subcommand of the sidecar that writes it.
-    fn words(self) -> String {
-        match self {
-            Self::Void(request) => format!("void {request}"),
-            Self::Snapshot(covering) => format!("request-snapshot {covering}"),
-            Self::Stop => "request-files".to_owned(),
-            Self::Pause(Some(covering)) => format!("request-pause {covering}"),
-            Self::Pause(None) => "request-pause".to_owned(),
-            Self::Files {
-                digest,
-                finished,
-                accepts_loss,
-            } => {
-                let loss = if accepts_loss { " --accept-loss" } else { "" };
-                format!("approve-files {digest} {finished}{loss}")
-            }
-        }
-    }
-
-    #[cfg(target_os = "linux")]
-    fn write(self, data: &Path) -> std::io::Result<()> {
-        use byzantine_store::point_orders::{
-            FilesApproval, FilesRequest, PauseRequest, SnapshotRequest,
-        };
-        use byzantine_store::void_approval::VoidApproval;
-        match self {
-            Self::Void(request) => VoidApproval::of(data).give(request),
-            Self::Snapshot(covering) => SnapshotRequest::of(data).make(covering),
-            Self::Stop => FilesRequest::of(data).make(),
-            Self::Pause(covering) => PauseRequest::of(data).set(covering),
-            Self::Files {
-                digest,
-                finished,
-                accepts_loss,
-            } => FilesApproval::of(data).give(digest, finished, accepts_loss),
-        }
-    }
-
-    #[cfg(not(target_os = "linux"))]
-    #[allow(
-        clippy::unused_self,
-        reason = "it has the signature of the one for Linux"
-    )]
-    fn write(self, _: &Path) -> Result<(), CliError> {
-        Err(CliError::NeedsLinux)
     }
 }

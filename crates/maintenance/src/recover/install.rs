@@ -7,11 +7,11 @@
 use std::path::{Path, PathBuf};
 
 use byzantine_proof::{Digest, Member};
+use byzantine_recovery::OrderKind;
 use byzantine_status::KEPT_FILES_FILE;
 use byzantine_store::configurations::{Configurations, PROOFS};
 use byzantine_store::directory::{self, JOURNAL, LEDGER, RECOVERING, VOTE_MARK};
 use byzantine_store::keystore::{KEYS, Keystore, NEXT_KEYS};
-use byzantine_store::point_orders::{FILES_APPROVED, SNAPSHOT_REQUESTED};
 use byzantine_store::serving_record::SERVING_FILES;
 use byzantine_store::versions::{self, INSTANCE_RECORD, VERSIONS};
 
@@ -29,9 +29,9 @@ const OLD_FILES: [&str; 11] = [
     JOURNAL,
     BLOBS,
     VERSIONS,
-    "void-approved",
-    FILES_APPROVED,
-    SNAPSHOT_REQUESTED,
+    OrderKind::Void.file(),
+    OrderKind::Files.file(),
+    OrderKind::Snapshot.file(),
     SERVING_FILES,
     KEPT_FILES_FILE,
 ];
