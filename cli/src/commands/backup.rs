@@ -8,6 +8,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant, SystemTime};
 
 use byzantine_cli_base::output;
+use byzantine_resource::names;
 use clap::Args;
 use serde_json::{Value, json};
 use source::Source;
@@ -22,7 +23,7 @@ use crate::kubernetes::volumes::catalog::{
     Catalog, FORMAT, Folder, POLICY_FILE, RESOURCE_FILE, SECRET_FILE,
 };
 use crate::kubernetes::volumes::copy_pods::{CopyPods, Stream};
-use crate::kubernetes::volumes::objects::{BACKUP_MARK, activity, portable, secret_owner};
+use crate::kubernetes::volumes::objects::{BACKUP_MARK, activity, portable};
 use crate::kubernetes::volumes::secrets;
 use crate::service::target::Replicas;
 use crate::signals::Interruptions;
@@ -225,7 +226,7 @@ impl Backup<'_> {
     /// Writes the policy, and returns the Secret and the `ConfigMap`s that outlive the resource.
     async fn save_objects(&self, folder: &Folder) -> Result<(Value, Vec<Value>), CliError> {
         let (kubectl, name) = (self.kubectl, self.name);
-        let secret_name = format!("{name}-randomness");
+        let secret_name = names::secret(name);
         let secret = kubectl.get(&["secret", &secret_name]).await?;
         if secret.is_null() {
             let why = format!("the Secret {secret_name} is missing");
@@ -238,12 +239,12 @@ impl Backup<'_> {
         let maps = kubectl.list("configmaps", &selector).await?;
         let first = maps
             .iter()
-            .find(|it| name_of(it) == format!("{name}-epoch-0"));
+            .find(|it| name_of(it) == names::epoch_config_map(name, 0));
         if let Some(policy) = first.and_then(|it| it["data"]["policy"].as_str()) {
             folder.write(POLICY_FILE, policy)?;
         }
         let copies = maps.iter().filter(|it| {
-            it["immutable"] == true && !name_of(it).starts_with(&format!("{name}-epoch-"))
+            it["immutable"] == true && !name_of(it).starts_with(&names::epoch_prefix(name))
         });
         for copy in copies {
             let text = format!("{:#}\n", portable(copy, &["data", "binaryData"]));
@@ -252,7 +253,7 @@ impl Backup<'_> {
         let lasting = maps
             .iter()
             .filter(|it| items(&it["metadata"]["ownerReferences"]).next().is_none())
-            .filter(|it| name_of(it) != secret_owner(name));
+            .filter(|it| name_of(it) != names::secret_owner(name));
         let lasting = lasting.map(|it| portable(it, &["data", "binaryData", "immutable"]));
         let secret = portable(&secret, &secrets::FIELDS);
         Ok((secret, lasting.collect()))

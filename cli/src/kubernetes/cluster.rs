@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use byzantine_cli_base::output;
 use byzantine_proof::Policy;
+use byzantine_resource::names;
 use forwards::Forwards;
 use http::Uri;
 use serde_json::Value;
@@ -83,7 +84,7 @@ pub(crate) async fn policy(
             next: "give an epoch that has begun, or omit --epoch".to_owned(),
         });
     }
-    let map = format!("{name}-epoch-{epoch}");
+    let map = names::epoch_config_map(name, epoch);
     let found = kubectl.get(&["configmap", &map]).await;
     let found = found.map_err(|error| refused(name, &error))?;
     if found.is_null() {
@@ -160,7 +161,7 @@ async fn fetch(
     epoch: u64,
     signs: bool,
 ) -> Result<Fetched, CliError> {
-    let (latest, first) = (format!("{name}-epoch-{epoch}"), format!("{name}-epoch-0"));
+    let [latest, first] = [epoch, 0].map(|epoch| names::epoch_config_map(name, epoch));
     let mut words = vec!["configmaps", &latest, &first];
     words.dedup();
     let found = kubectl.get(&words).await;

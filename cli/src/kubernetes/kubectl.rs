@@ -14,6 +14,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use byzantine_proof::Configuration;
+pub(crate) use byzantine_resource::names::{
+    REPLICA_LABEL, SERVICE_LABEL, STOPPED_ANNOTATION as STOPPED,
+};
 use clap::{Arg, Args};
 pub(crate) use forward::Forward;
 pub(crate) use process::{Process, end_all, exit};
@@ -28,15 +31,6 @@ use crate::error::CliError;
 
 /// The resource's type.
 pub(crate) const RESOURCE: &str = "byzantineservices.byzantine.dev";
-
-/// The label that names an object's service.
-pub(crate) const SERVICE_LABEL: &str = "byzantine.dev/service";
-
-/// The label that has the ordinal of an object's replica.
-pub(crate) const REPLICA_LABEL: &str = "byzantine.dev/replica";
-
-/// The operator stops a service that has this annotation.
-pub(crate) const STOPPED: &str = "byzantine.dev/stopped";
 
 /// The first process of a container, whatever its image calls it.
 pub(crate) const CONTAINER_PROGRAM: &str = "/proc/1/exe";

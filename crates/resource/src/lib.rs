@@ -4,9 +4,14 @@
 //! [`read`] turns text into a resource that obeys every rule; whoever builds one by hand calls
 //! [`ByzantineService::problems`]. Errors name the field, what was given, why it is refused and
 //! what to do next.
+//!
+//! [`names`], [`claim_names`] and [`ClaimRecord`] are what the operator and `byz` must agree on about
+//! a service's Kubernetes objects.
 
 mod application;
 mod check;
+pub mod claim_names;
+mod claim_record;
 mod connections;
 mod consensus;
 mod conversion;
@@ -17,6 +22,7 @@ mod http;
 mod legacy;
 mod local;
 mod members;
+pub mod names;
 mod operation;
 mod outbound;
 mod problem;
@@ -45,6 +51,7 @@ pub use application::{
     Application, Determinism, EnvironmentVariable, FileMount, Replay, State, StateType,
 };
 pub use check::{Finding, Report, Severity, check};
+pub use claim_record::ClaimRecord;
 pub use connections::Connections;
 pub use consensus::Consensus;
 pub use conversion::CONFIRM_CONVERSION_ANNOTATION;

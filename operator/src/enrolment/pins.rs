@@ -132,9 +132,7 @@ impl Pins {
 
     /// The digests that `byz recover` has recorded. A replica that joins needs all of them.
     pub(super) fn recoveries(&self) -> Vec<String> {
-        let entries = self.0.iter();
-        let recoveries = entries.filter(|(key, _)| key.starts_with("recovery-"));
-        recoveries.map(|(_, digest)| digest.clone()).collect()
+        byzantine_resource::names::recoveries(&self.0)
     }
 
     /// Whether a replica claims to have a first membership on its volume.

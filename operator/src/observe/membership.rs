@@ -43,7 +43,7 @@ impl Pinned {
         let genesis = map.and_then(|map| membership_of(&map).ok());
         let genesis = genesis.or_else(|| record.as_ref()?.genesis());
         let map = config_map(observed, &names::enrolment_config_map(&name));
-        let recorded = || Some(Pins::from(record.as_ref()?.pins.clone()));
+        let recorded = || Some(Pins::from(record.as_ref()?.common.pins.clone()));
         let pins = map.as_ref().map(Pins::of).or_else(recorded);
         let mut pinned = Self {
             keys: BTreeMap::new(),

@@ -6,19 +6,18 @@
 use std::collections::BTreeMap;
 
 use byzantine_proof::{Configuration, INITIAL_VERSION, Membership};
-use byzantine_resource::{AppRollout, Connections, Http, MAX_REPLICAS, Spec, StateType};
+use byzantine_resource::{
+    AppRollout, ClaimRecord, Connections, Http, MAX_REPLICAS, Spec, StateType,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::ledger_claims::newest_ledger;
 use super::observed::Observed;
 use crate::crd::{ByzantineService, Status};
-use crate::enrolment::GENESIS;
 use crate::render;
+use crate::shared::names::RECORD_ANNOTATION;
 use crate::shared::object::Existing;
-
-/// The annotation that holds the record, as JSON.
-pub const RECORD_ANNOTATION: &str = "byzantine.dev/record";
 
 /// The most epochs that are recorded besides the first. Clients derive any other from the first.
 pub(crate) const MAX_LATER_EPOCHS: usize = 16;
@@ -27,12 +26,9 @@ pub(crate) const MAX_LATER_EPOCHS: usize = 16;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(crate) struct Record {
-    /// The texts of memberships, by epoch.
-    pub(crate) epochs: BTreeMap<u64, String>,
-    /// The fields of the status that no sidecar reports, or that are needed to start the pods.
-    pub(crate) status: Value,
-    /// The data of the enrolment `ConfigMap`.
-    pub(crate) pins: BTreeMap<String, String>,
+    /// The part that `byz` uses too.
+    #[serde(flatten)]
+    pub(crate) common: ClaimRecord,
     /// When the service was first created, in milliseconds since 1970.
     pub(crate) start: i64,
     /// How many ledger volumes this operator manages.
@@ -116,14 +112,14 @@ impl Record {
                 .iter()
                 .filter(|(it, _)| it.genesis_digest() == record.genesis_digest());
             let of_service: usize = same.map(|(_, votes)| votes).sum();
-            let number = record.status["configuration"]["number"].as_u64();
+            let number = record.common.configuration();
             (of_service, number, *votes)
         });
         best.map(|(record, _)| record.clone())
     }
 
     fn has_member(&self, ordinal: u32) -> bool {
-        Some(u64::from(ordinal)) < self.status["replicas"].as_u64()
+        Some(u64::from(ordinal)) < self.common.status["replicas"].as_u64()
     }
 
     /// The label of the app's version in the recorded configuration.
@@ -142,24 +138,22 @@ impl Record {
 
     fn parse(text: &str) -> Option<Self> {
         let record: Self = serde_json::from_str(text).ok()?;
-        let is_complete =
-            record.epochs.contains_key(&GENESIS) && !record.genesis_digest().is_empty();
+        let is_complete = record.common.genesis().is_some() && !record.genesis_digest().is_empty();
         is_complete.then_some(record)
     }
 
     /// The membership of epoch 0.
     pub(crate) fn genesis(&self) -> Option<Membership> {
-        Membership::parse(self.epochs.get(&GENESIS)?).ok()
+        Membership::parse(self.common.genesis()?).ok()
     }
 
     fn genesis_digest(&self) -> &str {
-        let digest = self.status["membership"]["genesis"].as_str();
-        digest.unwrap_or_default()
+        self.common.genesis_digest().unwrap_or_default()
     }
 
     /// The recorded part of the status.
     pub(crate) fn status(&self) -> Status {
-        serde_json::from_value(self.status.clone()).unwrap_or_default()
+        serde_json::from_value(self.common.status.clone()).unwrap_or_default()
     }
 
     /// How many volumes must confirm the record: f+1, or all local ones if they are fewer.
@@ -181,7 +175,7 @@ impl Record {
     /// Whether a replica in that configuration belongs to another service of the same name.
     pub(crate) fn contradicts(&self, configuration: &Configuration) -> bool {
         let membership = configuration.membership();
-        let recorded = self.epochs.get(&membership.epoch());
+        let recorded = self.common.epochs.get(&membership.epoch());
         recorded.is_some_and(|text| *text != membership.to_text())
     }
 }

@@ -5,8 +5,8 @@ use byzantine_resource::Quantity;
 
 use super::record;
 use crate::action::Action;
-use crate::observe::record::RECORD_ANNOTATION;
 use crate::render::{self, Volume};
+use crate::shared::names::RECORD_ANNOTATION;
 use crate::shared::object::{Existing, Object};
 use crate::situation::claims::{existing, trouble};
 use crate::situation::{ClaimTrouble, Claims, Situation};

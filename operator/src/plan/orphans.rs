@@ -72,7 +72,7 @@ fn is_own_config_map(service: &str, record: &Record, map: &Existing) -> bool {
     let name = map.name();
     if let Some(epoch) = name.strip_prefix(&format!("{service}-epoch-")) {
         let text = &map.body["data"][MEMBERSHIP_KEY];
-        let agrees = |epoch: u64| record.epochs.get(&epoch).is_none_or(|it| text == it);
+        let agrees = |epoch: u64| record.common.epochs.get(&epoch).is_none_or(|it| text == it);
         return epoch.parse().is_ok_and(agrees);
     }
     let named = [

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use byzantine_proof::{Configuration, Membership};
+use byzantine_resource::ClaimRecord;
 use serde_json::{Value, json};
 
 use crate::crd::Status;
 use crate::enrolment::{GENESIS, MEMBERSHIP_KEY};
-use crate::observe::record::{self, MAX_LATER_EPOCHS, RECORD_ANNOTATION, Record, RecordedApp};
+use crate::observe::record::{self, MAX_LATER_EPOCHS, Record, RecordedApp};
 use crate::render::{self, AppVersion};
 use crate::shared::names;
 use crate::shared::object::{Kind, Object, compact};
@@ -43,9 +44,11 @@ pub(super) fn text(situation: &Situation<'_>) -> Option<String> {
     ];
     let mut later = later.into_iter().flatten().filter(|it| *it != label);
     let record = Record {
-        epochs: epochs(situation, pinned.genesis.as_ref()?),
-        status: lasting(&status, situation.architecture().as_deref()),
-        pins: pinned.pins.data(),
+        common: ClaimRecord::new(
+            epochs(situation, pinned.genesis.as_ref()?),
+            lasting(&status, situation.architecture().as_deref()),
+            pinned.pins.data(),
+        ),
         start: before.map_or_else(|| render::created(situation.subject()), |it| it.start),
         volumes: match (assigned.len(), before) {
             (0, Some(before)) => before.volumes,
@@ -65,7 +68,7 @@ pub(super) fn text(situation: &Situation<'_>) -> Option<String> {
 /// Adds the record to a claim, as an annotation.
 pub(super) fn annotated(mut claim: Object, record: Option<&str>) -> Object {
     let Some(record) = record else { return claim };
-    claim.body["metadata"]["annotations"][RECORD_ANNOTATION] = json!(record);
+    claim.body["metadata"]["annotations"][names::RECORD_ANNOTATION] = json!(record);
     Object::new(claim.kind, claim.name, claim.body)
 }
 
@@ -78,7 +81,7 @@ fn epochs(situation: &Situation<'_>, genesis: &Membership) -> BTreeMap<u64, Stri
         let map = map.filter(|it| observed.owns(it))?;
         Some(map.body["data"][MEMBERSHIP_KEY].as_str()?.to_owned())
     };
-    let recorded = |epoch: u64| pinned.record.as_ref()?.epochs.get(&epoch).cloned();
+    let recorded = |epoch: u64| pinned.record.as_ref()?.common.epochs.get(&epoch).cloned();
     let current = pinned.current().map_or(GENESIS, Membership::epoch);
     let later = (1..=current).rev().take(MAX_LATER_EPOCHS);
     let later = later.filter_map(|it| Some((it, published(it).or_else(|| recorded(it))?)));

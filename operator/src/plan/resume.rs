@@ -145,12 +145,12 @@ pub(super) fn actions(situation: &Situation<'_>) -> Vec<Action> {
     };
     let is_missing = |name: &str| observed.object(Kind::ConfigMap, name).is_none();
     let mut objects = Vec::new();
-    if !record.pins.is_empty() && is_missing(&names::enrolment_config_map(&subject.name())) {
-        objects.push(render::enrolment_config_map(subject, &record.pins));
+    if !record.common.pins.is_empty() && is_missing(&names::enrolment_config_map(&subject.name())) {
+        objects.push(render::enrolment_config_map(subject, &record.common.pins));
     }
     // The plan publishes the current epoch in any case, unless it is the first.
     let current = situation.pinned.current().map(Membership::epoch);
-    let epochs = record.epochs.iter().filter(|(epoch, _)| {
+    let epochs = record.common.epochs.iter().filter(|(epoch, _)| {
         (**epoch == GENESIS || Some(**epoch) != current)
             && is_missing(&names::epoch_config_map(&subject.name(), **epoch))
     });

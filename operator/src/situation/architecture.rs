@@ -26,7 +26,7 @@ impl Situation<'_> {
             let placed = self.unselected().filter(|it| self.node(*it).is_some());
             return (chosen.map(str::to_owned)).or_else(|| self.common_architecture(placed));
         }
-        let recorded = self.pinned.record.as_ref()?.status["architecture"].as_str()?;
+        let recorded = self.pinned.record.as_ref()?.common.architecture()?;
         // A move counts only once no replica can be rolled back.
         let is_ready = |it| self.pods.get(&it).is_some_and(|pod| pod.ready);
         let is_settled = self.observed.status().replacing.is_none() && self.local().all(is_ready);

@@ -1,5 +1,6 @@
 //! Reads the resource, claims and pod templates of the service to back up.
 
+use byzantine_resource::names::RECORD_ANNOTATION;
 use serde_json::Value;
 
 use super::preflight::Pods;
@@ -8,7 +9,7 @@ use crate::kubernetes::kubectl::{
     Kubectl, RESOURCE, SERVICE_LABEL, STOPPED, failure, items, name_of,
 };
 use crate::kubernetes::volumes::catalog::{Replica, Role, Volume};
-use crate::kubernetes::volumes::objects::{POD_FIELDS, RECORD, newest_revision, only, portable};
+use crate::kubernetes::volumes::objects::{POD_FIELDS, newest_revision, only, portable};
 use crate::kubernetes::volumes::placement::allow_avoided_node;
 
 /// A service that can be backed up.
@@ -77,10 +78,13 @@ impl Source {
             ));
         }
         let mut ledgers = self.replicas.iter().map(|it| &it.volumes[0].claim);
-        match ledgers.find(|it| it["metadata"]["annotations"][RECORD].is_null()) {
+        match ledgers.find(|it| it["metadata"]["annotations"][RECORD_ANNOTATION].is_null()) {
             None => Ok(()),
             Some(claim) => Err(failure(
-                format_args!("claim {} lacks the annotation {RECORD}", name_of(claim)),
+                format_args!(
+                    "claim {} lacks the annotation {RECORD_ANNOTATION}",
+                    name_of(claim)
+                ),
                 "upgrade the operator, and wait until the service is ready",
             )),
         }

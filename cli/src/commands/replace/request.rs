@@ -1,5 +1,6 @@
 //! What a resource says about a replica, and the edit that replaces it.
 
+use byzantine_resource::names;
 use serde_json::{Value, json};
 
 use crate::error::CliError;
@@ -90,7 +91,8 @@ impl<'a> Replica<'a> {
     }
 
     fn avoided(&self) -> Option<&'a str> {
-        self.resource["metadata"]["annotations"][annotation(self.ordinal)].as_str()
+        self.resource["metadata"]["annotations"][names::avoid_node_annotation(self.ordinal)]
+            .as_str()
     }
 
     /// The incarnation of a replacement that is under way, unless it has to start again.
@@ -163,7 +165,7 @@ impl Request {
         json!({
             "metadata": {
                 "resourceVersion": resource["metadata"]["resourceVersion"],
-                "annotations": {annotation(self.ordinal): self.avoided},
+                "annotations": {names::avoid_node_annotation(self.ordinal): self.avoided},
             },
             "spec": {"overrides": overrides},
         })
@@ -209,10 +211,6 @@ fn check(resource: &Value, ordinal: u32) -> Result<(), CliError> {
         return Ok(());
     };
     Err(failure(format_args!("{name} {why}"), next))
-}
-
-fn annotation(ordinal: u32) -> String {
-    format!("byzantine.dev/avoid-node.{ordinal}")
 }
 
 fn condition<'a>(resource: &'a Value, kind: &str) -> &'a Value {

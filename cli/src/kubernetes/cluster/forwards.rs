@@ -7,6 +7,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use byzantine_resource::names::HTTP_PORT;
 use futures_util::future::BoxFuture;
 use futures_util::stream::{FuturesUnordered, StreamExt as _};
 use http::Uri;
@@ -18,8 +19,6 @@ use crate::client::http_client::{HttpClient, Tunnels};
 use crate::kubernetes::kubectl::{Forward, Kubectl};
 
 pub(super) const RECREATED: &str = "it was deleted and created again, with other keys";
-
-const GATEWAY_PORT: u16 = 15080;
 
 /// Precedes the ordinal in the host of a gateway's URL.
 const HOST_PREFIX: &str = "replica-";
@@ -134,7 +133,7 @@ impl Forwards {
 
     async fn open(&self, ordinal: u64) -> Result<Forward, String> {
         let pod = self.pod(ordinal).await?;
-        let forward = self.kubectl.forward(&pod, GATEWAY_PORT).await;
+        let forward = self.kubectl.forward(&pod, HTTP_PORT).await;
         forward.map_err(|error| format!("pod {pod}: {}", error.cause()))
     }
 

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use byzantine_resource::names::ADMIN_PORT;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::time::timeout;
@@ -11,8 +12,6 @@ use super::{Kubectl, KubectlError, Process, terminal};
 use crate::client::http_client::{HttpClient, document, parse_url};
 
 const VERB: &str = "port-forward";
-
-const ADMIN_PORT: u16 = 15082;
 
 /// For opening a forward. kubectl waits much longer for a node that is down.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(15);

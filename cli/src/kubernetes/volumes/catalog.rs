@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use byzantine_cli_base::files::{self, write_error};
 use byzantine_cli_base::output;
+use byzantine_resource::names;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -61,7 +62,7 @@ impl Catalog {
         self.files.keys().filter_map(|file| {
             let end = file.strip_prefix(LATER_SECRET_PREFIX)?;
             let end = end.strip_suffix(".json")?;
-            let name = format!("{}-randomness-{end}", self.name);
+            let name = names::later_secret(&self.name, end);
             (!end.contains(['/', '\\'])).then_some((file.as_str(), name))
         })
     }

@@ -10,10 +10,10 @@ use tokio::task::JoinSet;
 
 use super::catalog::{Checksum, Folder, Replica, Role, Volume, unwritable};
 use super::exec::{Exec, RETRY};
-use super::objects::RECORD;
 use super::placement::keep_to_architecture;
+use super::replica_setup::record_on;
 use crate::error::CliError;
-use crate::kubernetes::kubectl::{Kubectl, annotation, failure, items, name_of, wait_for};
+use crate::kubernetes::kubectl::{Kubectl, failure, items, name_of, wait_for};
 
 /// The label of a pod that copies volumes. Its value is the service's name.
 pub(crate) const COPY_LABEL: &str = "byzantine.dev/copy";
@@ -75,12 +75,8 @@ impl<'a> CopyPods<'a> {
         spread: bool,
     ) -> Result<(), CliError> {
         let mut pods: Vec<_> = replicas.iter().map(|it| self.pod(it, spread)).collect();
-        let claims = replicas
-            .iter()
-            .flat_map(|it| &it.volumes)
-            .map(|it| &it.claim);
-        let mut records = claims.filter_map(|it| annotation(it, RECORD));
-        if spread && let Some(Ok(record)) = records.next().map(serde_json::from_str) {
+        let mut volumes = replicas.iter().flat_map(|replica| &replica.volumes);
+        if spread && let Some(record) = volumes.find_map(|volume| record_on(&volume.claim)) {
             keep_to_architecture(self.kubectl, &mut pods, &record).await;
         }
         self.create(pods).await

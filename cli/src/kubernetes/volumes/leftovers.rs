@@ -3,10 +3,10 @@
 //! Such objects may belong to another service, reached with a wrong `--namespace` or `--context`.
 //! So the error does not always advise deleting them.
 
+use byzantine_resource::names::{self, RECORD_ANNOTATION};
 use serde_json::Value;
 
 use super::catalog::{Catalog, SECRET_FILE};
-use super::objects::RECORD;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{
     Kubectl, RESOURCE, SERVICE_LABEL, annotation, failure, has_condition, name_of,
@@ -19,10 +19,7 @@ pub(crate) async fn check_empty(kubectl: &Kubectl, catalog: &Catalog) -> Result<
         let why = format!("namespace {namespace} does not exist");
         return Err(failure(why, "create it with `kubectl create namespace`"));
     }
-    let (secret, selector) = (
-        format!("{name}-randomness"),
-        format!("{SERVICE_LABEL}={name}"),
-    );
+    let (secret, selector) = (names::secret(name), format!("{SERVICE_LABEL}={name}"));
     let (resource, secret) = ([RESOURCE, name], ["secret", &secret]);
     let (resource, secret, others) = tokio::try_join!(
         kubectl.get(&resource),
@@ -73,7 +70,7 @@ pub(crate) async fn check_empty(kubectl: &Kubectl, catalog: &Catalog) -> Result<
 fn is_of_backup(resource: &Value, others: &[Value], genesis: &str) -> Option<bool> {
     let status = resource["status"]["membership"]["genesis"].as_str();
     let records = others.iter();
-    let records = records.filter_map(|it| annotation(it, RECORD));
+    let records = records.filter_map(|it| annotation(it, RECORD_ANNOTATION));
     let matches = records.map(|it| !genesis.is_empty() && it.contains(genesis));
     let matches = matches.chain(status.map(|it| it == genesis));
     matches.reduce(|all, it| all && it)

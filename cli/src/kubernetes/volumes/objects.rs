@@ -5,9 +5,6 @@ use serde_json::{Map, Value, json};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{Kubectl, REPLICA_LABEL, SERVICE_LABEL, STOPPED, name_of};
 
-/// The annotation on a ledger claim in which the operator keeps its record of the service. The
-/// operator resumes the service from that record.
-pub(crate) const RECORD: &str = "byzantine.dev/record";
 /// The prefix of the annotation value with which a backup stops a service.
 pub(crate) const BACKUP_MARK: &str = "byz backup at";
 /// The fields of a pod's spec that decide its node, its user and its access to images.
@@ -22,11 +19,6 @@ pub(crate) const POD_FIELDS: [&str; 9] = [
     "priorityClassName",
     "runtimeClassName",
 ];
-
-/// The `ConfigMap` through which the operator makes the Secret follow `spec.storage.retention`.
-pub(crate) fn secret_owner(service: &str) -> String {
-    format!("{service}-randomness-owner")
-}
 
 /// Returns the data of a replica's newest `ControllerRevision`, which has its pod template and
 /// sidecar configuration.

@@ -4,10 +4,11 @@
 use std::time::Duration;
 
 use byzantine_cli_base::output;
+use byzantine_resource::names::RECORD_ANNOTATION;
 use serde_json::Value;
 
 use super::catalog::Catalog;
-use super::objects::{BACKUP_MARK, RECORD, activity};
+use super::objects::{BACKUP_MARK, activity};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{
     Kubectl, RESOURCE, SERVICE_LABEL, STOPPED, annotation, failure, items, name_of,
@@ -65,7 +66,7 @@ impl Original {
         }
         let labelled = format!("--selector={SERVICE_LABEL}={name}");
         let mut claims = find(kubectl, catalog, CLAIMS, &labelled).await;
-        claims.retain(|it| annotation(it, RECORD).is_some_and(|record| record.contains(genesis)));
+        claims.retain(|claim| has_record_of(claim, genesis));
         // Claims elsewhere carry the marks of earlier moves.
         let saved = claims
             .iter()
@@ -159,4 +160,9 @@ async fn find(kubectl: &Kubectl, catalog: &Catalog, kind: &str, selector: &str) 
 
 fn namespace_of(object: &Value) -> &str {
     object["metadata"]["namespace"].as_str().unwrap_or_default()
+}
+
+/// Whether a claim's record names this genesis digest, even if it cannot be parsed.
+fn has_record_of(claim: &Value, genesis: &str) -> bool {
+    annotation(claim, RECORD_ANNOTATION).is_some_and(|record| record.contains(genesis))
 }

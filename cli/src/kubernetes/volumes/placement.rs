@@ -1,21 +1,26 @@
 //! Decides on which nodes a pod that mounts a replica's volumes can run.
 
+use byzantine_resource::ClaimRecord;
+use byzantine_resource::names::{self, ARCHITECTURE_LABEL};
 use serde_json::{Value, json};
 
 use crate::kubernetes::kubectl::{Kubectl, has_condition, items, name_of};
 
-const ARCHITECTURE: &str = "kubernetes.io/arch";
 const REQUIRED: &str = "requiredDuringSchedulingIgnoredDuringExecution";
 const PREFERRED: &str = "preferredDuringSchedulingIgnoredDuringExecution";
 
 /// Keeps pods to the architecture in the operator's record of a service, because a new volume may be
 /// tied to the node of its first pod.
-pub(crate) async fn keep_to_architecture(kubectl: &Kubectl, pods: &mut [Value], record: &Value) {
-    let Some(architecture) = record["status"]["architecture"].as_str() else {
+pub(crate) async fn keep_to_architecture(
+    kubectl: &Kubectl,
+    pods: &mut [Value],
+    record: &ClaimRecord,
+) {
+    let Some(architecture) = record.architecture() else {
         return;
     };
     // The user may lack the right to list nodes.
-    let selector = format!("{ARCHITECTURE}={architecture}");
+    let selector = format!("{ARCHITECTURE_LABEL}={architecture}");
     let nodes = kubectl.list("nodes", &selector).await;
     let is_present = nodes.is_ok_and(|it| !it.is_empty());
     for pod in pods {
@@ -26,14 +31,14 @@ pub(crate) async fn keep_to_architecture(kubectl: &Kubectl, pods: &mut [Value], 
 /// Requires the architecture if the cluster has such a node. Otherwise only prefers it, so that a
 /// backup can be restored on another architecture.
 fn choose(pod: &mut Value, architecture: &str, is_present: bool) {
-    if pod["nodeSelector"][ARCHITECTURE].is_string() {
+    if pod["nodeSelector"][ARCHITECTURE_LABEL].is_string() {
         return;
     }
     if is_present {
-        pod["nodeSelector"][ARCHITECTURE] = json!(architecture);
+        pod["nodeSelector"][ARCHITECTURE_LABEL] = json!(architecture);
         return;
     }
-    let same = json!({"key": ARCHITECTURE, "operator": "In", "values": [architecture]});
+    let same = json!({"key": ARCHITECTURE_LABEL, "operator": "In", "values": [architecture]});
     let term = json!({"weight": 100, "preference": {"matchExpressions": [same]}});
     let terms = &mut pod["affinity"]["nodeAffinity"][PREFERRED];
     *terms = items(terms).cloned().chain([term]).collect();
@@ -42,7 +47,7 @@ fn choose(pod: &mut Value, architecture: &str, is_present: bool) {
 /// Allows the node that a replacement had to leave. The replica's volume may be there, and Karpenter
 /// adds no node for a pod that names one.
 pub(crate) fn allow_avoided_node(mut pod: Value, resource: &Value, ordinal: u64) -> Value {
-    let node = &resource["metadata"]["annotations"][format!("byzantine.dev/avoid-node.{ordinal}")];
+    let node = &resource["metadata"]["annotations"][names::avoid_node_annotation(ordinal)];
     let away = json!({"key": "metadata.name", "operator": "NotIn", "values": [node]});
     let Some(Value::Object(affinity)) = pod.pointer_mut("/affinity/nodeAffinity") else {
         return pod;
@@ -156,7 +161,7 @@ mod tests {
             choose(&mut pod, "arm64", is_present);
             pod
         };
-        let selecting = |it| json!({"nodeSelector": {ARCHITECTURE: it}});
+        let selecting = |it| json!({"nodeSelector": {ARCHITECTURE_LABEL: it}});
         assert_eq!(chosen(json!({}), true), selecting("arm64"));
         assert_eq!(chosen(selecting("amd64"), true), selecting("amd64"));
         let own = json!({"affinity": {"nodeAffinity": {PREFERRED: [{"weight": 1}]}}});

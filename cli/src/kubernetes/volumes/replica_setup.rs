@@ -3,32 +3,29 @@
 
 use std::collections::BTreeMap;
 
+use byzantine_resource::ClaimRecord;
+use byzantine_resource::claim_names::ClaimNames;
+use byzantine_resource::names::{self, RECORD_ANNOTATION};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::objects::{POD_FIELDS, RECORD, newest_revision, only};
+use super::objects::{POD_FIELDS, newest_revision, only};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{
-    Kubectl, REPLICA_LABEL, SERVICE_LABEL, annotation, failure, incarnation_in, items, name_of,
+    Kubectl, SERVICE_LABEL, annotation, failure, incarnation_in, items, name_of,
 };
 
 /// The file of a [`ReplicaSetup`] in an online backup.
 pub(crate) const REPLICA_SETUP_FILE: &str = "replicas.json";
 
-/// The annotation of a ledger claim that gives the incarnation for which the claim was created.
-pub(crate) const INCARNATION: &str = "byzantine.dev/incarnation";
-
 /// The label of a new claim until the recovery hands the claim to the service. Its value is the
 /// service's name.
 pub(crate) const PENDING_LABEL: &str = "byzantine.dev/recovering";
 
-/// The prefix of the keys under which the operator pins the digests of recoveries.
-const RECOVERY_PIN: &str = "recovery-";
-
 /// The operator's record of a service, and the settings of its replicas.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ReplicaSetup {
-    record: Value,
+    record: ClaimRecord,
     /// The template of each replica, indexed by ordinal.
     replicas: Vec<Template>,
 }
@@ -67,13 +64,10 @@ impl ReplicaSetup {
         let mut claims = kubectl.list("persistentvolumeclaims", &pending).await?;
         claims.extend(kubectl.list("persistentvolumeclaims", &selector).await?);
         let revisions = kubectl.list("controllerrevisions", &selector).await?;
-        let genesis = &resource["status"]["membership"]["genesis"];
-        let records = claims
-            .iter()
-            .filter_map(|it| annotation(it, RECORD))
-            .filter_map(|it| serde_json::from_str::<Value>(it).ok())
-            .filter(|it| it["status"]["membership"]["genesis"] == *genesis);
-        let newest = records.max_by_key(|it| it["status"]["configuration"]["number"].as_u64());
+        let genesis = resource["status"]["membership"]["genesis"].as_str();
+        let records = claims.iter().filter_map(record_on);
+        let own = records.filter(|record| record.genesis_digest() == genesis);
+        let newest = own.max_by_key(ClaimRecord::configuration);
         let replicas = (0..).map_while(|it| Template::of(newest_revision(&revisions, it)?));
         Ok(Self {
             record: newest.unwrap_or_default(),
@@ -81,14 +75,14 @@ impl ReplicaSetup {
         })
     }
 
-    pub(crate) const fn record(&self) -> &Value {
+    pub(crate) const fn record(&self) -> &ClaimRecord {
         &self.record
     }
 
     /// Fails unless there is a record, and a template for each of the first `members` replicas.
     pub(crate) fn check(&self, members: usize) -> Result<(), CliError> {
-        let why = if self.membership().is_empty() || !self.record["pins"].is_object() {
-            format!("no ledger claim has the annotation {RECORD}")
+        let why = if self.membership().is_empty() {
+            format!("no ledger claim has the annotation {RECORD_ANNOTATION}")
         } else if self.replicas.len() < members {
             format!("replica {} has no ControllerRevision", self.replicas.len())
         } else {
@@ -104,49 +98,21 @@ impl ReplicaSetup {
 
     /// The text of the membership of epoch 0.
     pub(crate) fn membership(&self) -> &str {
-        self.record["epochs"]["0"].as_str().unwrap_or_default()
-    }
-
-    /// The number of the last configuration that the operator knew.
-    pub(crate) fn configuration(&self) -> u64 {
-        let number = &self.record["status"]["configuration"]["number"];
-        number.as_u64().unwrap_or_default()
-    }
-
-    /// The incarnation of a replica's last volume that the operator knew.
-    pub(crate) fn incarnation(&self, ordinal: usize) -> u64 {
-        incarnation_in(&self.record["status"]["members"], ordinal)
-    }
-
-    /// The digests of earlier recoveries.
-    pub(crate) fn accepted(&self) -> Vec<String> {
-        let pins = self.record["pins"].as_object().into_iter().flatten();
-        let recoveries = pins.filter(|(key, _)| key.starts_with(RECOVERY_PIN));
-        let digests = recoveries.filter_map(|(_, digest)| digest.as_str());
-        digests.map(str::to_owned).collect()
-    }
-
-    /// The record's text after a recovery with this digest.
-    pub(crate) fn record_after(&self, digest: &str) -> String {
-        let mut record = self.record.clone();
-        record["pins"][pin(digest)] = json!(digest);
-        record.to_string()
+        self.record.genesis().unwrap_or_default()
     }
 
     /// The ledger claim of a new incarnation, as the operator would make it.
     pub(crate) fn claim(&self, resource: &Value, ordinal: usize, incarnation: u64) -> Value {
         let (name, ledger) = (name_of(resource), &resource["spec"]["storage"]["ledger"]);
-        let mut labels = lasting_labels(name);
-        labels[REPLICA_LABEL] = json!(ordinal.to_string());
         json!({
             "apiVersion": "v1",
             "kind": "PersistentVolumeClaim",
             "metadata": {
-                "name": ledger_claim(name, ordinal, incarnation),
-                "labels": labels,
+                "name": ClaimNames::new(name, ordinal, incarnation).ledger(),
+                "labels": names::volume_labels(name, ordinal),
                 "annotations": {
-                    INCARNATION: incarnation.to_string(),
-                    RECORD: self.record.to_string(),
+                    names::INCARNATION_ANNOTATION: incarnation.to_string(),
+                    RECORD_ANNOTATION: json!(self.record).to_string(),
                 },
             },
             "spec": {
@@ -193,26 +159,9 @@ impl AppVolume {
     }
 }
 
-/// The key under which a recovery's digest is pinned. The operator passes the pinned digests to
-/// replicas that join.
-pub(crate) fn pin(digest: &str) -> String {
-    format!("{RECOVERY_PIN}{digest:.16}")
-}
-
-/// The labels of objects that may outlive the resource.
-pub(crate) fn lasting_labels(service: &str) -> Value {
-    json!({
-        "app.kubernetes.io/name": "byzantine",
-        "app.kubernetes.io/managed-by": "byzantine-operator",
-        SERVICE_LABEL: service,
-    })
-}
-
-pub(crate) fn ledger_claim(service: &str, ordinal: usize, incarnation: u64) -> String {
-    match incarnation {
-        0 | 1 => format!("{service}-{ordinal}-ledger"),
-        later => format!("{service}-{ordinal}-ledger.i{later}"),
-    }
+/// The operator's record on a ledger claim.
+pub(crate) fn record_on(claim: &Value) -> Option<ClaimRecord> {
+    serde_json::from_str(annotation(claim, RECORD_ANNOTATION)?).ok()
 }
 
 /// The incarnation that a replica has in the spec.

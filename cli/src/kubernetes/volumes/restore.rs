@@ -2,12 +2,12 @@
 
 use byzantine_cli_base::output;
 use byzantine_proof::Configuration;
+use byzantine_resource::names;
 use serde_json::{Value, json};
 
 use super::catalog::{Catalog, Folder, SECRET_FILE};
 use super::copy_pods::{CopyPods, Stream};
 use super::leftovers::reference;
-use super::objects::secret_owner;
 use super::original::Original;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{Kubectl, RESOURCE, SERVICE_LABEL, STOPPED, failure, name_of};
@@ -127,8 +127,7 @@ impl<'a> Restore<'a> {
             self.created.push(reference(&object));
         }
         if resource["spec"]["storage"]["retention"] == "Delete" {
-            let metadata =
-                json!({"name": secret_owner(self.name), "labels": {SERVICE_LABEL: self.name}});
+            let metadata = json!({"name": names::secret_owner(self.name), "labels": {SERVICE_LABEL: self.name}});
             let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
             self.secret_owner = self.kubectl.create(&map, &[]).await?;
             self.created.push(reference(&map));
@@ -222,7 +221,7 @@ impl<'a> Restore<'a> {
             "--patch={}",
             json!({"metadata": {"ownerReferences": owners}})
         );
-        let secret = format!("secret/{}-randomness", self.name);
+        let secret = format!("secret/{}", names::secret(self.name));
         let prefix = format!("{secret}-");
         let later = self.created.iter().filter(|it| it.starts_with(&prefix));
         for secret in std::iter::once(&secret).chain(later) {

@@ -1,6 +1,7 @@
 //! Reads the Secrets that rotations have created. A backup stores each in a file of its own.
 
 use byzantine_config::SecretName;
+use byzantine_resource::names;
 use serde_json::Value;
 
 use super::catalog::LATER_SECRET_PREFIX;
@@ -25,7 +26,7 @@ pub(crate) async fn later(
     };
     let name = name_of(resource);
     let (prefix, selector) = (
-        format!("{name}-randomness-"),
+        names::later_secret(name, ""),
         format!("{SERVICE_LABEL}={name}"),
     );
     let mut all = kubectl.list("secrets", &selector).await?;

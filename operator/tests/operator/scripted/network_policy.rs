@@ -3,9 +3,9 @@
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::Status;
 use byzantine_operator::crd::status::Gateway;
-use byzantine_operator::observe::record::RECORD_ANNOTATION;
 use byzantine_operator::plan::plan;
 use byzantine_operator::report::notes;
+use byzantine_operator::shared::names::RECORD_ANNOTATION;
 use byzantine_operator::shared::object::{Existing, Kind};
 use byzantine_resource::GatewayAccess;
 use serde_json::{Value, json};

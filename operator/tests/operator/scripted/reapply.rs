@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use byzantine_operator::action::Action;
-use byzantine_operator::observe::record::RECORD_ANNOTATION;
 use byzantine_operator::plan::plan;
 use byzantine_operator::shared::names;
+use byzantine_operator::shared::names::RECORD_ANNOTATION;
 use byzantine_operator::shared::object::Kind;
 use byzantine_resource::{AppRollout, Determinism, Spec};
 use serde_json::{Value, json};

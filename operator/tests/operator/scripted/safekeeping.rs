@@ -1,9 +1,9 @@
 //! What the operator must not delete or overwrite when owners, records or reports mislead it.
 
 use byzantine_operator::action::Action;
-use byzantine_operator::observe::record::RECORD_ANNOTATION;
 use byzantine_operator::plan::plan;
 use byzantine_operator::shared::names;
+use byzantine_operator::shared::names::RECORD_ANNOTATION;
 use byzantine_operator::shared::object::{Existing, Kind};
 use byzantine_resource::{AppRollout, Retention};
 use serde_json::{Value, json};

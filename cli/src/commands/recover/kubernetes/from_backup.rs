@@ -11,6 +11,7 @@ use byzantine_cli_base::files::{self, read_error, write_error};
 use byzantine_cli_base::output;
 use byzantine_config::SecretName;
 use byzantine_maintenance::backup::{Unpacked, pack};
+use byzantine_resource::names::{self, RECORD_ANNOTATION};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -21,7 +22,7 @@ use crate::error::CliError;
 use crate::kubernetes::kubectl::{STOPPED, failure, items, name_of};
 use crate::kubernetes::volumes::catalog::{Catalog, Checksum, FORMAT, LATER_SECRET_PREFIX};
 use crate::kubernetes::volumes::leftovers::check_empty;
-use crate::kubernetes::volumes::objects::{RECORD, portable, secret_owner};
+use crate::kubernetes::volumes::objects::portable;
 use crate::kubernetes::volumes::original::Original;
 use crate::kubernetes::volumes::replica_setup::{self, REPLICA_SETUP_FILE, ReplicaSetup};
 use crate::kubernetes::volumes::restore::{RESTORING, Restore, relocated};
@@ -112,7 +113,7 @@ impl Saved {
         let seats = current.seats().iter().enumerate();
         let incarnations = seats.map(|(ordinal, seat)| {
             let wanted = replica_setup::wanted_incarnation(&resource, ordinal);
-            let known = seat.incarnation.max(setup.incarnation(ordinal));
+            let known = seat.incarnation.max(setup.record().incarnation(ordinal));
             known.max(wanted).saturating_add(1)
         });
         let later = SecretName::of_label(current.app());
@@ -173,7 +174,10 @@ impl Saved {
         recovery_pods.prepare(&decision).await?;
         recovery_pods.complete(&plan.digest).await?;
         restore.pods.remove().await?;
-        let record = format!("{RECORD}={}", self.setup.record_after(&plan.digest));
+        let record = format!(
+            "{RECORD_ANNOTATION}={}",
+            self.setup.record().text_after_recovery(&plan.digest)
+        );
         for claim in self.layout.new_claims(task.name) {
             let words = ["annotate", "pvc", &claim, &record, "--overwrite"];
             task.kubectl.run(&words).await?;
@@ -221,11 +225,11 @@ fn secrets(name: &str, shared: &Path, later: Option<SecretName>) -> Result<Vec<V
         let path = shared.join(file);
         Ok::<_, CliError>(STANDARD.encode(fs::read(&path).map_err(read_error(&path))?))
     };
-    let secret = |suffix: String, data: Value| {
-        let labels = replica_setup::lasting_labels(name);
+    let secret = |secret_name: String, data: Value| {
+        let labels = names::lasting_labels(name);
         json!({
             "apiVersion": "v1", "kind": "Secret", "type": "Opaque", "immutable": true, "data": data,
-            "metadata": {"name": format!("{name}-randomness{suffix}"), "labels": labels},
+            "metadata": {"name": secret_name, "labels": labels},
         })
     };
     let mut data = json!({});
@@ -234,10 +238,10 @@ fn secrets(name: &str, shared: &Path, later: Option<SecretName>) -> Result<Vec<V
             data[key] = json!(encoded(key)?);
         }
     }
-    let mut all = vec![secret(String::new(), data)];
+    let mut all = vec![secret(names::secret(name), data)];
     if let Some(later) = later {
         let data = json!({"secret": encoded(&later.file())?});
-        all.push(secret(format!("-{later}"), data));
+        all.push(secret(names::later_secret(name, later), data));
     }
     Ok(all)
 }
@@ -246,7 +250,7 @@ fn secrets(name: &str, shared: &Path, later: Option<SecretName>) -> Result<Vec<V
 /// ignored.
 fn config_maps(name: &str, saved: &Value) -> Vec<Value> {
     let own = items(saved).filter(|it| it["kind"] == "ConfigMap" && it["apiVersion"] == "v1");
-    let lasting = own.filter(|it| name_of(it) != secret_owner(name));
+    let lasting = own.filter(|it| name_of(it) != names::secret_owner(name));
     lasting
         .map(|it| portable(it, &["data", "binaryData", "immutable"]))
         .collect()

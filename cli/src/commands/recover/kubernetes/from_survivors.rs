@@ -8,6 +8,7 @@
 use std::time::SystemTime;
 
 use byzantine_cli_base::output;
+use byzantine_resource::names::{self, RECORD_ANNOTATION};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -20,8 +21,8 @@ use crate::kubernetes::kubectl::{
     REPLICA_LABEL, RESOURCE, SERVICE_LABEL, STOPPED, failure, name_of, wait_for,
 };
 use crate::kubernetes::volumes::copy_pods::CopyPods;
-use crate::kubernetes::volumes::objects::{RECORD, is_being_deleted};
-use crate::kubernetes::volumes::replica_setup::{self, PENDING_LABEL, ReplicaSetup};
+use crate::kubernetes::volumes::objects::is_being_deleted;
+use crate::kubernetes::volumes::replica_setup::{PENDING_LABEL, ReplicaSetup};
 use crate::signals::Interruptions;
 
 /// The prefix of the annotation value with which a recovery stops a service.
@@ -238,7 +239,7 @@ impl<'a> Recovery<'a> {
         self.pin(&plan.digest).await?;
         // A survivor's new volume is on the node that an unfinished replacement was to leave.
         for ordinal in layout.survivors.keys() {
-            let key = format!("byzantine.dev/avoid-node.{ordinal}");
+            let key = names::avoid_node_annotation(ordinal);
             if self.resource["metadata"]["annotations"][&key].is_string() {
                 let words = ["annotate", RESOURCE, task.name, &format!("{key}-")];
                 task.kubectl.run(&words).await?;
@@ -258,11 +259,11 @@ impl<'a> Recovery<'a> {
     /// operator takes the pins from the record.
     async fn pin(&self, digest: &str) -> Result<(), CliError> {
         let kubectl = self.task.kubectl;
-        let map = format!("configmap/{}-enrolment", self.task.name);
+        let map = format!("configmap/{}", names::enrolment_config_map(self.task.name));
         if kubectl.get(&[&map]).await?.is_null() {
             return Ok(());
         }
-        let patch = json!({"data": {replica_setup::pin(digest): digest}});
+        let patch = json!({"data": {names::recovery_pin(digest): digest}});
         let words = ["patch", &map, "--type=merge", &format!("--patch={patch}")];
         kubectl.run(&words).await.map(drop)
     }
@@ -276,7 +277,7 @@ impl<'a> Recovery<'a> {
         let is_new = |claim: &Value| new.iter().any(|it| it == name_of(claim));
         let adopted = json!({
             "labels": {SERVICE_LABEL: name, PENDING_LABEL: null},
-            "annotations": {RECORD: self.setup.record_after(&plan.digest)},
+            "annotations": {RECORD_ANNOTATION: self.setup.record().text_after_recovery(&plan.digest)},
         });
         let aside = json!({
             "labels": {SERVICE_LABEL: null, PENDING_LABEL: null, EARLIER_LABEL: name},

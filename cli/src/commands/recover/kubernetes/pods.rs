@@ -6,6 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_cli_base::output;
+use byzantine_resource::claim_names::ClaimNames;
+use byzantine_resource::names;
 use byzantine_status::{RecoveryPlan, RecoveryRequest};
 use futures_util::future::try_join_all;
 use serde::{Deserialize, Serialize};
@@ -20,7 +22,7 @@ use crate::kubernetes::volumes::copy_pods::{COPY_LABEL, CopyPods, PROGRESS_BYTES
 use crate::kubernetes::volumes::exec::{Exec, RETRY};
 use crate::kubernetes::volumes::objects::{POD_FIELDS, only};
 use crate::kubernetes::volumes::placement::{allow_avoided_node, keep_to_architecture};
-use crate::kubernetes::volumes::replica_setup::{AppVolume, ReplicaSetup, ledger_claim};
+use crate::kubernetes::volumes::replica_setup::{AppVolume, ReplicaSetup};
 
 const CONTAINER: &str = "recovery";
 
@@ -60,7 +62,7 @@ pub(super) struct Decision {
 impl Layout {
     pub(super) fn new_claims(&self, service: &str) -> Vec<String> {
         let all = self.incarnations.iter().enumerate();
-        all.map(|(ordinal, it)| ledger_claim(service, ordinal, *it))
+        all.map(|(ordinal, it)| ClaimNames::new(service, ordinal, *it).ledger())
             .collect()
     }
 }
@@ -107,7 +109,7 @@ impl RecoveryPods<'_> {
         })?;
         // The operator never returns to an earlier configuration, and has already published the
         // policies of later epochs.
-        if plan.configuration <= self.setup.configuration() {
+        if plan.configuration <= self.setup.record().configuration().unwrap_or_default() {
             output::print(&plan.text);
             return Err(failure(
                 "that log ends before the last reconfiguration or app switch",
@@ -198,7 +200,7 @@ impl RecoveryPods<'_> {
         };
         (request.config).clone_from(&self.setup.templates()[ordinal].config);
         (request.membership).push_str(self.setup.membership());
-        request.accepted = self.setup.accepted();
+        request.accepted = names::recoveries(&self.setup.record().pins);
         (request.incarnations).clone_from(&self.layout.incarnations);
         request.reports = reports.iter().map(|it| it.len() as u64).collect();
         let line = format!("{}\n", json!(request)).into_bytes();
@@ -236,7 +238,7 @@ impl RecoveryPods<'_> {
         let claim =
             |name, claim| json!({"name": name, "persistentVolumeClaim": {"claimName": claim}});
         let old = self.layout.survivors.get(&ordinal).cloned();
-        let new = ledger_claim(service, ordinal, self.layout.incarnations[ordinal]);
+        let new = ClaimNames::new(service, ordinal, self.layout.incarnations[ordinal]).ledger();
         let mount = |name| json!({"name": name, "mountPath": format!("{ROOT}/{name}")});
         let mut spec = only(&template.pod, &POD_FIELDS);
         // A replacement that was under way has told the replica to avoid the node of its old volume.
@@ -252,7 +254,7 @@ impl RecoveryPods<'_> {
             ),
             claim("new", new),
             scratch.volume(resource),
-            json!({"name": "secret", "secret": {"secretName": format!("{service}-randomness")}}),
+            json!({"name": "secret", "secret": {"secretName": names::secret(service)}}),
         ];
         let mut mounts = Vec::from(["old", "new", "scratch"].map(mount));
         mounts.push(json!({"name": "secret", "mountPath": SECRET_MOUNT, "readOnly": true}));

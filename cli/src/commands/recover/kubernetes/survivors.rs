@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use byzantine_cli_base::output;
+use byzantine_resource::names;
 use serde_json::Value;
 
 use super::Task;
@@ -14,9 +15,7 @@ use crate::kubernetes::kubectl::{
 };
 use crate::kubernetes::volumes::copy_pods::COPY_LABEL;
 use crate::kubernetes::volumes::objects::{has_ended, is_being_deleted};
-use crate::kubernetes::volumes::replica_setup::{
-    AppVolume, INCARNATION, ReplicaSetup, ledger_claim, wanted_incarnation,
-};
+use crate::kubernetes::volumes::replica_setup::{AppVolume, ReplicaSetup, wanted_incarnation};
 use crate::kubernetes::volumes::{placement, secrets};
 
 /// Chooses the old claims to read and the new ones to create. The replicas in `without` count as
@@ -51,7 +50,7 @@ pub(super) async fn layout(
         // The claims of earlier attempts still exist, so their names cannot be used again.
         let named = ledgers(name, &all, ordinal).into_iter().map(|it| it.0);
         let used = used.into_iter().chain(named);
-        let highest = used.fold(setup.incarnation(ordinal), u64::max);
+        let highest = used.fold(setup.record().incarnation(ordinal), u64::max);
         layout.incarnations.push(highest + 1);
         if let Some(claim) = survivor(&own, admitted).filter(|_| !without.contains(&ordinal)) {
             check_claim(claim, ordinal)?;
@@ -182,11 +181,12 @@ fn check_resource(resource: &Value) -> Result<(), CliError> {
 
 /// A replica's ledger claims, with their incarnations.
 fn ledgers<'a>(service: &str, claims: &'a [Value], ordinal: usize) -> Vec<(u64, &'a Value)> {
-    let first = ledger_claim(service, ordinal, 1);
+    let first = names::ledger_claim(service, ordinal);
     let numbered = |claim: &'a Value| {
         let number = match name_of(claim).strip_prefix(&first)? {
             // Earlier releases gave the name of the first incarnation to all.
-            "" => (claim["metadata"]["annotations"][INCARNATION].as_str()).unwrap_or("1"),
+            "" => (claim["metadata"]["annotations"][names::INCARNATION_ANNOTATION].as_str())
+                .unwrap_or("1"),
             suffix => suffix.strip_prefix(".i")?,
         };
         Some((number.parse().ok()?, claim))
@@ -228,7 +228,7 @@ fn check_claim(claim: &Value, ordinal: usize) -> Result<(), CliError> {
 }
 
 async fn check_secrets(task: Task<'_>, resource: &Value) -> Result<(), CliError> {
-    let name = format!("{}-randomness", task.name);
+    let name = names::secret(task.name);
     if task.kubectl.get(&["secret", &name]).await?.is_null() {
         let next = "restore it first: without it, no replica can start";
         return Err(failure(format!("the Secret {name} is missing"), next));

@@ -3,30 +3,33 @@
 //! Each incarnation has its own claims. A new incarnation is therefore not tied to the old one's
 //! node, and the old volumes stay intact until the new incarnation votes.
 
+use std::fmt::Display;
+
 use serde_json::Value;
 
 use super::names;
 
 /// The names of the claims of one incarnation of a replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ClaimNames {
-    service: String,
-    ordinal: u32,
+pub struct ClaimNames {
+    first_ledger: String,
+    first_app: String,
     number: u64,
 }
 
 impl ClaimNames {
-    pub(crate) fn new(service: &str, ordinal: u32, incarnation: u64) -> Self {
+    /// Those of this incarnation.
+    pub fn new(service: &str, ordinal: impl Display, incarnation: u64) -> Self {
         Self {
-            service: service.to_owned(),
-            ordinal,
+            first_ledger: names::ledger_claim(service, &ordinal),
+            first_app: names::app_claim(service, &ordinal),
             number: incarnation,
         }
     }
 
     /// The names of the incarnation that `claim` belongs to, or `None` if it is not this replica's
     /// claim.
-    pub(crate) fn containing(service: &str, ordinal: u32, claim: &str) -> Option<Self> {
+    pub fn containing(service: &str, ordinal: u32, claim: &str) -> Option<Self> {
         let ledger = claim.strip_prefix(&names::ledger_claim(service, ordinal));
         let app = claim.strip_prefix(&names::app_claim(service, ordinal));
         let unversioned = app.and_then(|rest| rest.split(".v").next());
@@ -40,17 +43,18 @@ impl ClaimNames {
 
     /// The incarnation that the names state. Earlier releases used the names of incarnation 1 for
     /// all.
-    pub(crate) fn number(&self) -> u64 {
+    pub fn number(&self) -> u64 {
         self.number
     }
 
-    pub(crate) fn ledger(&self) -> String {
-        names::ledger_claim(&self.service, self.ordinal) + &self.suffix()
+    /// The name of the ledger claim.
+    pub fn ledger(&self) -> String {
+        self.first_ledger.clone() + &self.suffix()
     }
 
     /// The name of the app claim for the app version with this label.
-    pub(crate) fn app(&self, version: &str) -> String {
-        let claim = names::app_claim(&self.service, self.ordinal) + &self.suffix();
+    pub fn app(&self, version: &str) -> String {
+        let claim = self.first_app.clone() + &self.suffix();
         names::with_version(claim, version)
     }
 
@@ -63,7 +67,7 @@ impl ClaimNames {
 }
 
 /// The ledger claim that a pod or a pod template mounts.
-pub(crate) fn mounted_ledger(pod: &Value) -> Option<&str> {
+pub fn mounted_ledger(pod: &Value) -> Option<&str> {
     let mut volumes = pod["spec"]["volumes"].as_array()?.iter();
     let ledger = volumes.find(|it| it["name"] == "ledger")?;
     ledger["persistentVolumeClaim"]["claimName"].as_str()
