@@ -40,7 +40,7 @@ const SNAPSHOT_TIMEOUT: Duration = Duration::from_mins(5);
 #[command(after_help = "\
 The service is unavailable while its volumes are copied. A service that already has the annotation
 byzantine.dev/stopped stays stopped. Nothing is stopped while a replica's pod, node or volume would
-keep the copy from finishing. Needs kubectl.
+keep the copy from finishing. Needs kubectl. `byz online-backup` does not stop the service.
 
 The backup holds the private keys of all replicas. Whoever can read it can forge proofs.
 
@@ -64,6 +64,11 @@ pub(crate) struct BackupArguments {
 
 pub(crate) async fn execute(arguments: BackupArguments) -> Result<ExitCode, CliError> {
     crate::service::projects::refuse_inside(&arguments.directory, "the backup", None)?;
+    output::note(format_args!(
+        "`byz online-backup` backs up {} without stopping it; only this cold backup keeps the \
+         replicas' keys",
+        arguments.name
+    ));
     let action = format!("stop and back up {}", arguments.name);
     arguments.kubectl.confirm_namespace(action).await?;
     let mut interruptions = Interruptions::catch()?;

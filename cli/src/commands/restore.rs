@@ -1,6 +1,8 @@
 //! `byz restore`: creates a service's Secret and volumes from a backup, and then its resource.
 
-use std::path::PathBuf;
+use std::fs::File;
+use std::io::Read as _;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use byzantine_cli_base::output;
@@ -9,18 +11,23 @@ use serde_json::Value;
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::resource::resource_name;
-use crate::kubernetes::kubectl::{Kubectl, failure, name_of};
+use crate::kubernetes::kubectl::{Kubectl, failure, is_service_name, name_of};
 use crate::kubernetes::volumes::catalog::{Catalog, Folder, RESOURCE_FILE};
 use crate::kubernetes::volumes::leftovers::check_empty;
 use crate::kubernetes::volumes::original::Original;
 use crate::kubernetes::volumes::restore::{Restore, relocated};
+use crate::service::target::{data_words, pod_words, spaced};
 use crate::signals::Interruptions;
+
+/// How a file of `byz online-backup` begins.
+const AGE_HEADER: [u8; 22] = *b"age-encryption.org/v1\n";
 
 /// Arguments of `byz restore`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The service keeps its name, keys and policy, in any namespace. The namespace must exist and hold
 nothing of the service. The original must never run again. Needs kubectl.
+A file of `byz online-backup` is restored with `byz recover --backup`.
 
 Without -n, it names the namespace of the kubectl context and asks; a script must give -n.
 
@@ -41,6 +48,9 @@ pub(crate) struct RestoreArguments {
 }
 
 pub(crate) async fn execute(arguments: RestoreArguments) -> Result<ExitCode, CliError> {
+    if is_encrypted(&arguments.directory) {
+        return Err(advise_recovery(&arguments));
+    }
     let (folder, catalog) = Folder::open(&arguments.directory)?;
     let (kubectl, name) = (&arguments.kubectl, &catalog.name);
     kubectl.confirm_namespace(format!("restore {name}")).await?;
@@ -79,6 +89,57 @@ pub(crate) async fn execute(arguments: RestoreArguments) -> Result<ExitCode, Cli
         catalog.time
     ));
     Ok(ExitCode::SUCCESS)
+}
+
+fn is_encrypted(path: &Path) -> bool {
+    let mut start = [0; AGE_HEADER.len()];
+    let read = |mut file: File| file.read_exact(&mut start);
+    // Opening a pipe could wait for ever.
+    path.is_file() && File::open(path).and_then(read).is_ok() && start == AGE_HEADER
+}
+
+/// The refusal of an online backup, with the commands that restore it.
+fn advise_recovery(arguments: &RestoreArguments) -> CliError {
+    let (file, name) = (
+        &arguments.directory,
+        service_in_file_name(&arguments.directory),
+    );
+    let mut path = file.display().to_string();
+    if path.starts_with('-') {
+        path.insert_str(0, "./");
+    }
+    let backup = format!(
+        "--backup{} --identity identity --policy policy",
+        spaced([path])
+    );
+    let service = pod_words(name, &arguments.kubectl);
+    let image = arguments.image.iter();
+    let image = spaced(image.flat_map(|image| ["--image".to_owned(), image.clone()]));
+    let data = data_words(Path::new(&format!(".byzantine/{name}")));
+    failure(
+        format_args!(
+            "{} is encrypted, as an online backup is, and `byz restore` takes only the directory \
+             of a cold backup",
+            file.display()
+        ),
+        format_args!(
+            "restore it with the first command on Kubernetes, or with the second under `byz run`. \
+             Replace `{name}` if the service has another name, `identity` with the file of \
+             age-keygen, and `policy` with the service's policy file. If it is a cold backup that \
+             you encrypted, decrypt and unpack it instead.\n    \
+             byz recover{service}{image} {backup}\n    byz recover{data} {backup}"
+        ),
+    )
+}
+
+/// The name in `NAME-TIME-ID.age` or `NAME.age`. Only the identity could reveal the true one, and
+/// `byz recover` names that if the two differ.
+fn service_in_file_name(file: &Path) -> &str {
+    let name = file.file_name().and_then(|name| name.to_str());
+    let name = name.unwrap_or_default();
+    let dated = name.rsplitn(3, '-').nth(2).filter(|_| name.contains("Z-"));
+    let name = dated.or_else(|| name.split('.').next());
+    name.filter(|name| is_service_name(name)).unwrap_or("NAME")
 }
 
 fn resource(folder: &Folder, catalog: &Catalog, namespace: &str) -> Result<Value, CliError> {

@@ -119,7 +119,8 @@ pub(crate) fn pod_words(name: &str, kubectl: &Kubectl) -> String {
         .to_owned()
 }
 
-fn spaced(words: impl IntoIterator<Item = String>) -> String {
+/// Words of an advised command, each quoted for a shell and after a space.
+pub(crate) fn spaced(words: impl IntoIterator<Item = String>) -> String {
     let words = words.into_iter();
     words.map(|it| [" ", &shell_word(&it)].concat()).collect()
 }

@@ -82,6 +82,79 @@ fn truncated_incomplete_and_foreign_backups_are_refused() {
     }
 }
 
+/// The commands that `byz restore` advises for a file with this name in `directory`.
+fn advised(directory: &Path, file: &str) -> Vec<String> {
+    let mut byz = Command::new(env!("CARGO_BIN_EXE_byz"));
+    byz.args([
+        "restore",
+        "-n",
+        "bank",
+        "--context=e u",
+        "--image=mine",
+        "--",
+        file,
+    ]);
+    let output = byz.current_dir(directory).output().unwrap();
+    assert_eq!(output.status.code(), Some(1));
+    let said = String::from_utf8(output.stderr).unwrap();
+    let commands = said.lines().filter(|line| line.starts_with("    byz "));
+    commands.map(|line| line.trim().to_owned()).collect()
+}
+
+#[test]
+fn an_online_backup_gets_the_commands_that_restore_it() {
+    let directory = tempfile::tempdir().unwrap();
+    for (file, name) in [
+        ("my-own-shop.age", "my-own-shop"),
+        ("my-shop-20270109T143053.120Z-0a1b2c3d.age", "my-shop"),
+        ("Backup.age", "NAME"),
+    ] {
+        fs::write(directory.path().join(file), "age-encryption.org/v1\n").unwrap();
+        let backup = format!("--backup {file} --identity identity --policy policy");
+        let commands = [
+            format!("byz recover {name} -n bank --context 'e u' --image mine {backup}"),
+            format!("byz recover --data .byzantine/{name} {backup}"),
+        ];
+        assert_eq!(advised(directory.path(), file), commands);
+    }
+    fs::write(
+        directory.path().join("other.age"),
+        "a file of some other kind",
+    )
+    .unwrap();
+    assert!(advised(directory.path(), "other.age").is_empty());
+}
+
+#[test]
+fn a_shell_runs_the_advised_commands_on_the_backup() {
+    let directory = tempfile::tempdir().unwrap();
+    let fixtures = "../testing/acceptance/fixtures/online-backup-1";
+    let fixtures = Path::new(env!("CARGO_MANIFEST_DIR")).join(fixtures);
+    let file = "-it's $HOME/wallet.age";
+    fs::create_dir(directory.path().join("-it's $HOME")).unwrap();
+    for (from, to) in [
+        ("durable.age", file),
+        ("other-identity", "identity"),
+        ("durable.policy", "policy"),
+    ] {
+        fs::copy(fixtures.join(from), directory.path().join(to)).unwrap();
+    }
+    let commands = advised(directory.path(), file);
+    assert_eq!(commands.len(), 2);
+    for command in commands {
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", &command]).current_dir(&directory);
+        let programs = Path::new(env!("CARGO_BIN_EXE_byz")).parent().unwrap();
+        let said = shell.env("PATH", programs).output().unwrap().stderr;
+        // Only the file's contents can show that it is for another identity.
+        let said = String::from_utf8(said).unwrap();
+        assert!(
+            said.contains("not encrypted to this identity"),
+            "{command}: {said}"
+        );
+    }
+}
+
 #[test]
 fn a_backup_overwrites_nothing_and_leaves_nothing_when_it_fails() {
     let backup = backup();

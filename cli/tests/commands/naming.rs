@@ -82,6 +82,16 @@ fn a_destructive_command_asks_before_it_uses_the_contexts_namespace() {
 }
 
 #[test]
+fn a_cold_backup_names_the_online_one_before_it_asks() {
+    let shown = answered(&in_context(), "backup wallet copy", "\n");
+    let (before, _) = shown.split_once("this would stop").unwrap();
+    assert!(
+        before.contains("`byz online-backup` backs up wallet"),
+        "{shown}"
+    );
+}
+
+#[test]
 fn a_command_that_scripts_run_without_a_namespace_only_names_it() {
     let cluster = in_context();
     for (line, code) in [("replace wallet 9 --yes", 1), ("void 1.0 wallet --yes", 3)] {
