@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use byzantine_cli_base::output;
 use byzantine_cli_base::output::prompt;
 use byzantine_recovery::Position;
-use byzantine_status::{BlockingRequest, Remedy, VoidStatus};
+use byzantine_status::{BlockingRequest, RecordedOutcall, Remedy, VoidStatus};
 use clap::Args;
 
 use crate::error::{CliError, CommandError};
@@ -101,11 +101,10 @@ fn check(statuses: &[Option<VoidStatus>], request: Position) -> Result<&str, Cli
                     .to_owned()
             }
         };
-        let all = reports()
+        let mut records = reports()
             .flat_map(|it| &it.blocked_by)
             .flat_map(|it| &it.records);
-        let mut places = all.filter_map(|it| it.split(' ').next()?.parse::<Position>().ok());
-        let why = if places.any(|it| it == request) {
+        let why = if records.any(|record| record.position == request) {
             format!("{request} is an outcall record, which stays")
         } else {
             format!("no replay has stopped at request {request}")
@@ -129,15 +128,16 @@ async fn ask(replicas: &Replicas) -> Result<Vec<Option<VoidStatus>>, CliError> {
 }
 
 /// The outcall records of the request, as most of the stopped replicas list them.
-fn records(statuses: &[Option<VoidStatus>], request: Position) -> &[String] {
+fn records(statuses: &[Option<VoidStatus>], request: Position) -> &[RecordedOutcall] {
     let lists = statuses
         .iter()
         .filter_map(|it| Some(&blocking(it.as_ref(), request)?.records[..]));
-    let support = |list: &&[String]| lists.clone().filter(|it| it == list).count();
+    let support = |list: &&[RecordedOutcall]| lists.clone().filter(|it| it == list).count();
     lists.clone().max_by_key(support).unwrap_or_default()
 }
 
-fn warn_of_outcalls(records: &[String]) {
+fn warn_of_outcalls(records: &[RecordedOutcall]) {
+    let records: Vec<String> = records.iter().cloned().map(String::from).collect();
     if !records.is_empty() {
         output::warn(format_args!(
             "voiding the request does not undo its outcalls, whose records are: {}\n  next: find \

@@ -33,6 +33,7 @@ mod switch;
 mod voids;
 
 pub use anchors::AnchorSearch;
+pub use byzantine_status::Position;
 pub use catalog::{Catalog, Defect, Snapshot, Trust};
 pub use copies::{ChosenCopy, KeptCopy, choose_copy, excuse_outvoted, needs_serving_files};
 pub use disclosure::Disclosure;
@@ -52,4 +53,4 @@ pub use retention::{
 pub use skips::{SkipReport, Skips};
 pub use snapshot_schedule::{is_pruned_by_peers, snapshot_due};
 pub use switch::{Floor, Pause, dissent, executes, is_outnumbered};
-pub use voids::{MAX_VOTED_CALLS, Position, Tally, Vote, Voter};
+pub use voids::{MAX_VOTED_CALLS, Tally, Vote, Voter};

@@ -4,56 +4,14 @@
 //! therefore has all its votes, and reaches the same result wherever it began to read.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::fmt;
-use std::str::FromStr;
+
+use byzantine_status::Position;
 
 /// The most calls in one vote.
 pub const MAX_VOTED_CALLS: usize = 64;
 
 /// How many votes of one member count at a time. A further one replaces its oldest.
 const MAX_LIVE_VOTES: usize = 32;
-
-/// Where a request stands in the log. It is written `SEQUENCE.INDEX`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Position {
-    sequence: u64,
-    index: u32,
-}
-
-impl Position {
-    /// The request with this index in the batch of this sequence.
-    pub const fn new(sequence: u64, index: u32) -> Self {
-        Self { sequence, index }
-    }
-
-    /// Its batch.
-    pub const fn sequence(self) -> u64 {
-        self.sequence
-    }
-
-    /// Its index in the batch.
-    pub const fn index(self) -> u32 {
-        self.index
-    }
-}
-
-impl fmt::Display for Position {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}.{}", self.sequence, self.index)
-    }
-}
-
-impl FromStr for Position {
-    type Err = &'static str;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let parse = |(sequence, index): (&str, &str)| {
-            Some(Self::new(sequence.parse().ok()?, index.parse().ok()?))
-        };
-        let position = text.trim().split_once('.').and_then(parse);
-        position.ok_or("a request is written SEQUENCE.INDEX, such as 1042.0; `byz status` names it")
-    }
-}
 
 /// A member's statement that its app goes on without some calls.
 #[derive(Debug, Clone, PartialEq, Eq)]

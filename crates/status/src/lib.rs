@@ -53,7 +53,7 @@ pub use points::{
 pub use recovery::{RecoveryPlan, RecoveryRequest};
 pub use schedule::ScheduleStatus;
 pub use version::{AppVersionStatus, VersionPhase};
-pub use void::{BlockingRequest, VoidStatus};
+pub use void::{BlockingRequest, Position, RecordedOutcall, VoidStatus};
 
 /// The file in a replica's data directory that lists each [`Divergence`] with its contents.
 pub const EXCERPTS_FILE: &str = "divergences.json";

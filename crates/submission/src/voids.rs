@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use byzantine_recovery::Position;
+use byzantine_status::RecordedOutcall;
 use byzantine_store::void_log::VoidLog;
 
 /// The votes so far, and the calls for which this replica may vote.
@@ -23,6 +24,5 @@ pub struct Blocker {
     pub call: Position,
     /// Its method and path, safe to print.
     pub summary: String,
-    /// The position and outcome of each of its outcall records.
-    pub records: Vec<String>,
+    pub records: Vec<RecordedOutcall>,
 }

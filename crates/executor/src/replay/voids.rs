@@ -11,7 +11,7 @@ use byzantine_consensus::{Body, Execution, ExecutionItem, OutcallVote, Sequence}
 use byzantine_proof::Chain;
 use byzantine_recovery::Position;
 use byzantine_recovery::replay::Event;
-use byzantine_status::OutcallOutcome;
+use byzantine_status::{OutcallOutcome, RecordedOutcall};
 use byzantine_store::void_log::{VoidLog, position};
 use byzantine_submission::voids::{Blocker, VoidView};
 use tokio::sync::watch;
@@ -258,7 +258,7 @@ impl Replayer {
 
     /// The position and outcome of each record that follows a request. These few reads may block, because
     /// the replay has ended.
-    fn records_after(&self, request: Sequence) -> Vec<String> {
+    fn records_after(&self, request: Sequence) -> Vec<RecordedOutcall> {
         let describe = |number| {
             let batches = self
                 .history
@@ -273,7 +273,8 @@ impl Replayer {
                 },
                 Body::Blob(_) => OutcallOutcome::Responded.name().to_owned(),
             };
-            (outcall.batch.sequence == request).then(|| format!("{} {outcome}", position(record)))
+            let position = position(record);
+            (outcall.batch.sequence == request).then_some(RecordedOutcall { position, outcome })
         };
         (1..=OUTCALLS).map_while(describe).collect()
     }

@@ -198,7 +198,7 @@ async fn a_void_lists_the_records_and_leaves_them() {
         blocked = Some(eventually("the replay stops", seen).await);
     }
     let blocked = blocked.unwrap();
-    let (record, _) = blocked.records[0].split_once(' ').unwrap();
+    let record = &blocked.records[0].position.to_string();
     says(
         &run(&payer, &service, &["void", record, "--yes"]),
         1,
