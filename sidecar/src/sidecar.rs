@@ -49,7 +49,7 @@ use byzantine_config::{Config, History};
 use byzantine_consensus::{Approvals, Execution, Sequence};
 use byzantine_executor::determinism::Inputs;
 use byzantine_executor::{
-    self as executor, Custody, Executor, ExecutorParts, Placement, RestartPoints, Tentative,
+    self as executor, Executor, ExecutorParts, MainProcess, Placement, RestartPoints, Tentative,
     UpstreamPorts,
 };
 use byzantine_gateway::{Front, Gateway, GatewayParts};
@@ -57,8 +57,8 @@ use byzantine_proof::{Chain, Configuration, Digest, Membership, ReplicaId};
 use byzantine_store::app_volume::AppVolume;
 use byzantine_store::behavior_record;
 use byzantine_store::blobs::BlobStore;
-use byzantine_store::conduct::SharedConduct;
 use byzantine_store::configurations::Configurations;
+use byzantine_store::differences::SharedDifferences;
 use byzantine_store::directory;
 use byzantine_store::disk_space::DiskMonitor;
 use byzantine_store::growth::Growth;
@@ -202,7 +202,7 @@ struct Foundation {
     /// Present if the ledger is public.
     published: Option<ReplaySettings>,
     stores: Stores,
-    custody: Option<Arc<Custody>>,
+    main: Option<Arc<MainProcess>>,
     /// Held until the process ends.
     _lock: File,
 }
@@ -295,7 +295,7 @@ impl Foundation {
             rules: Arc::new(rules),
             fingerprint: fingerprint::configured(&config)?,
             version: Arc::new(VersionSettings::open(&config)?),
-            custody: Custody::of(&config),
+            main: MainProcess::of(&config),
             config: Arc::new(config),
             _lock: lock,
         };
@@ -305,8 +305,8 @@ impl Foundation {
         Ok((foundation, chain))
     }
 
-    fn conduct(&self) -> Arc<SharedConduct> {
-        Arc::clone(self.stores.snapshots.conduct())
+    fn differences(&self) -> Arc<SharedDifferences> {
+        Arc::clone(self.stores.snapshots.differences())
     }
 
     fn start(
@@ -361,7 +361,7 @@ impl Foundation {
         let admins = watch::Sender::new(Arc::clone(&active.admin));
         let gateway = self.gateway(&active.gateway, fronts.subscribe());
         Ok(Running {
-            gateway: gateway.watching(shared.health.clone(), self.conduct()),
+            gateway: gateway.watching(shared.health.clone(), self.differences()),
             http: listeners.http,
             stop_driver,
             executor: Worker::spawn("executor", executor.run())?,
@@ -471,7 +471,7 @@ impl Foundation {
             interposer,
             observer: Box::new(move |took| telemetry.metrics().app_roundtrip(took)),
         })
-        .with_custody(self.custody.clone())
+        .with_main_process(self.main.clone())
         .checking_replays(self.config.replay_check())
         .connecting(self.config.connections)
         .reading_at(self.config.read_paths.clone())
@@ -481,7 +481,7 @@ impl Foundation {
     fn gateway(&self, parts: &GatewayParts, fronts: watch::Receiver<Arc<Front>>) -> Gateway {
         let paths = self.config.http.unordered_paths.iter().cloned();
         let host = self.rules.at(Sequence(0)).host.clone();
-        let gate = self.custody.as_ref().map(|it| it.gate.clone());
+        let gate = self.main.as_ref().map(|it| it.gate.clone());
         let app = (self.config.app.address.clone(), gate);
         Gateway::following(parts, fronts).passing_through(paths.collect(), app, host)
     }
@@ -614,8 +614,8 @@ impl Running {
             () = executor.ended() => Err(SidecarError::ExecutorLost),
         };
         executor.stop().await;
-        if let Some(custody) = foundation.custody.clone().filter(|_| ended.is_ok()) {
-            custody.leave().await;
+        if let Some(main) = foundation.main.clone().filter(|_| ended.is_ok()) {
+            main.leave().await;
         }
         self.admin.abort();
         ended

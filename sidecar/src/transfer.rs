@@ -151,7 +151,7 @@ impl Transfer {
     async fn carry(&mut self) -> Result<(), Ended> {
         let mut ticks = tokio::time::interval(TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut news = self.parts.snapshots.conduct().news.subscribe();
+        let mut news = self.parts.snapshots.differences().news.subscribe();
         loop {
             tokio::select! {
                 delivered = self.inbox.recv() => {

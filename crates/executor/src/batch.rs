@@ -115,7 +115,7 @@ impl Executor {
         // Rule 91: a response from before the restart becomes a vote too.
         let mut items = execution.items[..outcomes.len()].iter().rev();
         if let Some(call) = items.find_map(ordinal) {
-            self.rebuilder.conduct().tell(Event::Voted(call));
+            self.rebuilder.differences().tell(Event::Voted(call));
         }
         outcomes
     }

@@ -44,13 +44,13 @@ use app::client::AppClient;
 pub use app::command::CommandFiles;
 pub use app::control::{APP_FAILED, APP_OVERDUE, APP_TERMINATED, START_APP, TERMINATE_APP};
 pub use app::control::{COMMAND_ENDED, PAUSE_READER, REPORT_LOCKS, RESUME_READER, RUN_COMMAND};
-pub use app::custody::Custody;
 use app::health::Health;
 pub use app::idleness::Idleness;
 use app::instance::Instances;
 pub use app::listening::listening_in_pod;
 pub use app::listening::listening_socket;
 pub use app::listening::sock_diag::listening as listening_sockets;
+pub use app::main_process::MainProcess;
 use app::outcalls::Outcalls;
 use app::outcalls::log::{OutcallLog, Records};
 pub use app::outcalls::ports::Ports as UpstreamPorts;
@@ -256,11 +256,11 @@ impl Executor {
         self
     }
 
-    /// Places the main process of a `Directory` app in custody.
+    /// Names the main process of a `Directory` app.
     #[must_use]
-    pub fn with_custody(self, custody: Option<Arc<Custody>>) -> Self {
-        if let Some(custody) = custody {
-            self.app.instances().place_in(custody);
+    pub fn with_main_process(self, main: Option<Arc<MainProcess>>) -> Self {
+        if let Some(main) = main {
+            self.app.instances().set_main(main);
         }
         self
     }
@@ -418,7 +418,7 @@ impl Executor {
             return Ok(true);
         }
         let sequence = execution.sequence;
-        self.rebuilder.review_conduct(&mut self.app).await;
+        self.rebuilder.review_differences(&mut self.app).await;
         self.rebuilder.count_votes(&mut self.app, &execution).await;
         self.snapshots
             .before(&execution, &mut self.rebuilder, &mut self.app)
@@ -436,7 +436,7 @@ impl Executor {
             let live = first_call.filter(|_| !self.history.was_fetched(sequence));
             let was_usable = !self.rebuilder.is_halted();
             if let Some(call) = live.filter(|_| !execution.abstains) {
-                self.rebuilder.conduct().tell(Event::Live(call));
+                self.rebuilder.differences().tell(Event::Live(call));
             }
             let inherited = self.rebuilder.inherited_writes(&execution);
             let given = if self.rebuilder.leaves_to_replay(&execution) {
@@ -455,7 +455,7 @@ impl Executor {
                 .and(last_call)
                 .filter(|_| has_responded && (was_usable || !self.rebuilder.is_halted()))
             {
-                self.rebuilder.conduct().tell(Event::Voted(call));
+                self.rebuilder.differences().tell(Event::Voted(call));
             }
         }
         if let Some(ordinal) = last_call {

@@ -426,7 +426,7 @@ impl Rebuilder {
             return self.tracker.health.set_blocked(true);
         }
         self.settle_late_call(app).await;
-        self.review_conduct(app).await;
+        self.review_differences(app).await;
         self.review_directory(app).await;
         self.resume_if_unblocked(app).await;
         self.review_skipped(app).await;

@@ -238,7 +238,7 @@ impl Replayer {
             };
             if replay.app.is_for_reader(item) {
                 let missed = differences::Event::Missed(ordinal);
-                self.snapshots.conduct().tell(missed);
+                self.snapshots.differences().tell(missed);
                 replay.state.set_applied(replay.instance.clone(), ordinal);
                 self.pause_after(replay, item, ordinal).await?;
                 continue;
@@ -358,7 +358,7 @@ impl Replayer {
     ) -> Result<(), ReplayError> {
         if let Some(call) = ordinal(finding.item) {
             self.snapshots
-                .conduct()
+                .differences()
                 .tell(differences::Event::Missed(call));
         }
         let detail = match remedy {
@@ -451,7 +451,7 @@ impl Replayer {
                 let is_disputed = call.ordered.batch.recorded.is_some() && call.expected.is_none();
                 if is_disputed && is_write(item) && is_failure(&answer) {
                     let failed = differences::Event::FailedAgain(ordinal);
-                    self.snapshots.conduct().tell(failed);
+                    self.snapshots.differences().tell(failed);
                 }
                 self.compare(replay.health, call, &answer, replay.app.drift_of(ordinal))?;
                 self.watch_for_exit(replay, ordinal).await
@@ -481,7 +481,7 @@ impl Replayer {
         if call.expected.is_some() {
             self.plan(|it| it.judge(&call.planned, Difference::Excused));
             let missed = differences::Event::Missed(call.ordered.ordinal);
-            self.snapshots.conduct().tell(missed);
+            self.snapshots.differences().tell(missed);
         }
     }
 
@@ -499,7 +499,7 @@ impl Replayer {
         if ordinal > self.owed && !self.planner.is_new_version() {
             self.plan(|it| it.judge(&call.planned, Difference::Excused));
             let outvoted = differences::Event::Outvoted(ordinal);
-            self.snapshots.conduct().tell(outvoted);
+            self.snapshots.differences().tell(outvoted);
             return Ok(());
         }
         let how = difference(answer, &self.with_content(expected.answer));

@@ -265,12 +265,12 @@ impl RestartPoints {
                     app.serving().note_in_snapshot();
                 }
                 self.captured = Some((point.ordinal, own.digest()));
-                let conduct = self.report.conduct();
-                conduct.tell(differences::Event::Captured(point.into(), own.digest()));
-                if conduct.is_active() && conduct.conduct().owed() <= point.ordinal {
+                let differences = self.report.differences();
+                differences.tell(differences::Event::Captured(point.into(), own.digest()));
+                if differences.is_active() && differences.lock().owed() <= point.ordinal {
                     self.store.retiming().open(point);
                 }
-                conduct.news.send_replace(());
+                differences.news.send_replace(());
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot store a snapshot of the app's files");
@@ -469,7 +469,10 @@ impl RestartPoints {
         let mut kept = self.store.kept_copy();
         // A single response that varies outvotes nearly every app, and does not show that the files
         // are wrong.
-        if let Some(copy) = kept.as_mut().filter(|_| self.report.conduct().is_active()) {
+        if let Some(copy) = kept
+            .as_mut()
+            .filter(|_| self.report.differences().is_active())
+        {
             copy.is_outvoted = false;
         }
         self.compare_after = self.store.point_state().member().compare_after(kept);

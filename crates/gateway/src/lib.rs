@@ -56,7 +56,7 @@ use byzantine_consensus::limits::INLINE_BYTES;
 use byzantine_consensus::{Blob, Body, Request};
 use byzantine_proof::{IdempotencyKey, ReplicaId};
 use byzantine_store::blobs::{BlobReader, NoSpace};
-use byzantine_store::conduct::SharedConduct;
+use byzantine_store::differences::SharedDifferences;
 use byzantine_submission::{AppHealth, Driver, NotAccepted, Proved, SubmitError};
 use cors::Cors;
 use digests::WantedDigests;
@@ -128,7 +128,7 @@ pub struct Gateway {
     /// Pieces of the ledger are read one at a time, because one entry may have a batch of responses.
     pieces: Arc<Semaphore>,
     stopping: AtomicBool,
-    health: Option<(watch::Receiver<AppHealth>, Arc<SharedConduct>)>,
+    health: Option<(watch::Receiver<AppHealth>, Arc<SharedDifferences>)>,
 }
 
 /// The body of an HTTP/1.1 or an HTTP/2 request.
@@ -206,8 +206,12 @@ impl Gateway {
     /// Rule 92: refuses requests while the app has a replay mismatch, unless q others say that they
     /// vote. A request would get a 502 and take effect much later, when the cause is corrected.
     #[must_use]
-    pub fn watching(self, health: watch::Receiver<AppHealth>, conduct: Arc<SharedConduct>) -> Self {
-        let health = Some((health, conduct));
+    pub fn watching(
+        self,
+        health: watch::Receiver<AppHealth>,
+        differences: Arc<SharedDifferences>,
+    ) -> Self {
+        let health = Some((health, differences));
         Self { health, ..self }
     }
 
@@ -375,11 +379,9 @@ impl Gateway {
         visitor: &Visitor,
         charge: &mut Charge,
     ) -> Result<(Request, Option<Stored>), Problem> {
-        if self
-            .health
-            .as_ref()
-            .is_some_and(|(it, conduct)| it.borrow().replay_mismatch && !conduct.do_others_serve())
-        {
+        if self.health.as_ref().is_some_and(|(it, differences)| {
+            it.borrow().replay_mismatch && !differences.do_others_serve()
+        }) {
             let detail = "This replica's application did not reproduce the certified history. \
                           The operator finds the request that differs in the replica's status.";
             return Err(Problem::new(ProblemKind::NotAccepted, detail).retry_after(RETRY_SECONDS));

@@ -5,12 +5,12 @@
 //!
 //! | Question | Method | File |
 //! |---|---|---|
-//! | Does the app need a repair? | [`Conduct::opposed`] | this one |
-//! | Does the member vouch for its snapshot? | [`Conduct::vouched`] | this one |
-//! | Which writes must a replay reproduce? | [`Conduct::owed`] | this one |
+//! | Does the app need a repair? | [`Differences::opposed`] | this one |
+//! | Does the member vouch for its snapshot? | [`Differences::vouched`] | this one |
+//! | Which writes must a replay reproduce? | [`Differences::owed`] | this one |
 //! | Which snapshots are agreed, and what may be pruned? | [`Holdings`] | `holdings.rs` |
-//! | With which files does the app continue at a restart point? | [`Conduct::choose`] | `choice.rs` |
-//! | May the app be rebuilt by replay now? | [`Conduct::take_turn`] | `turns.rs` |
+//! | With which files does the app continue at a restart point? | [`Differences::choose`] | `choice.rs` |
+//! | May the app be rebuilt by replay now? | [`Differences::take_turn`] | `turns.rs` |
 
 mod choice;
 mod holdings;
@@ -18,12 +18,11 @@ mod turns;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::Digest;
-
-use crate::restart_schedule::RestartPlace;
-use turns::Turns;
-
 pub use choice::Choice;
 pub use holdings::{Holding, Holdings};
+use turns::Turns;
+
+use crate::restart_schedule::RestartPlace;
 
 /// What has happened at a member. Calls are named by their ordinals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,7 +80,7 @@ pub struct Claim {
 
 /// What one process knows of its app's responses. Nothing in it is stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Conduct {
+pub struct Differences {
     /// Earlier processes, or the member that this one replaces, may have voted up to this call.
     inherited: u64,
     /// Whether [`Event::Live`] has happened. Until then, `inherited` is a lower bound.
@@ -101,7 +100,7 @@ pub struct Conduct {
     turns: Turns,
 }
 
-impl Conduct {
+impl Differences {
     /// Takes note of an event.
     pub fn observe(&mut self, event: Event) {
         match event {

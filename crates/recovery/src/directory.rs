@@ -5,33 +5,32 @@
 //!
 //! | Question | Method | File |
 //! |---|---|---|
-//! | May the app's files be replaced? | [`Member::before_replacing`] | `custody.rs` |
-//! | Has the replay reproduced them? | [`Member::after_replaying`] | `custody.rs` |
-//! | Is a restart point passed or skipped? | [`View::passage`] | `passage.rs` |
+//! | May the app's files be replaced? | [`Member::before_replacing`] | `kept_files.rs` |
+//! | Has the replay reproduced them? | [`Member::after_replaying`] | `kept_files.rs` |
+//! | Is a restart point passed or skipped? | [`View::step`] | `skipping.rs` |
 //! | What follows from the administrator's orders? | [`Member::duty`] | `adoption.rs` |
 //! | What does the member say and submit? | [`Member::report`], [`Member::request`] | this one |
 //! | Has a stop of the service had its last point? | [`Member::may_stop`] | `stopping.rs` |
 //! | What is the administrator advised? | [`Member::remedy`] | `remedy.rs` |
 
 mod adoption;
-mod custody;
-mod passage;
+mod kept_files;
 mod remedy;
+mod skipping;
 mod stopping;
 mod view;
 
+use adoption::Adoption;
+pub use adoption::{Duty, Obstacle};
 use byzantine_proof::Digest;
+use kept_files::KeptFiles;
+pub use kept_files::{CheckStep, CopyStep, Held, Permit};
+pub use skipping::PointStep;
+use stopping::Stopping;
+pub use view::{Approval, Condition, Report, Seat, Statement, Stop, View};
 
 use crate::point_votes::{LastPoint, PointVote, PointVoter};
 use crate::restart_schedule::RestartPlace;
-use adoption::Adoption;
-use custody::Custody;
-use stopping::Stopping;
-
-pub use adoption::{Duty, Obstacle};
-pub use custody::{CheckStep, CopyStep, Held, Permit};
-pub use passage::Passage;
-pub use view::{Approval, Condition, Report, Seat, Statement, Stop, View};
 
 /// What has happened at a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -81,7 +80,7 @@ pub struct Member {
     committed: u64,
     /// The call at which the app has halted, and for how many milliseconds.
     halted: Option<(u64, u64)>,
-    custody: Custody,
+    kept_files: KeptFiles,
     adoption: Adoption,
     stopping: Option<Stopping>,
 }
@@ -91,7 +90,7 @@ impl Member {
     pub fn new(is_crash_safe: bool, is_strict: bool) -> Self {
         Self {
             is_crash_safe,
-            custody: Custody::new(is_strict),
+            kept_files: KeptFiles::new(is_strict),
             ..Self::default()
         }
     }
@@ -108,11 +107,11 @@ impl Member {
             Event::Committed(call) => self.committed = self.committed.max(call),
             Event::Halted(call) => self.halted = Some((call, 0)),
             Event::Resumed => self.halted = None,
-            Event::Superseded => self.custody.demand_copy(),
+            Event::Superseded => self.kept_files.demand_copy(),
             Event::Left => self.stopping = None,
             _ => {}
         }
-        self.custody.observe(event);
+        self.kept_files.observe(event);
         self.adoption.observe(event);
         if let Some(stopping) = &mut self.stopping {
             stopping.observe(event);
@@ -132,7 +131,7 @@ impl Member {
     /// What it tells the other members.
     pub fn report(&self, view: &View) -> Report {
         let app = self.condition(view);
-        let is_shown = app != Condition::Serving && self.custody.shows_copy();
+        let is_shown = app != Condition::Serving && self.kept_files.shows_copy();
         let vote = || self.vote(view).map(Statement::Vote);
         Report {
             app,
@@ -172,7 +171,7 @@ impl Member {
         match view.app {
             Condition::Serving => Condition::Serving,
             Condition::Differs if self.halted.is_some() => Condition::Differs,
-            _ if self.custody.is_waiting() => Condition::Waiting,
+            _ if self.kept_files.is_waiting() => Condition::Waiting,
             _ => Condition::Starting,
         }
     }
@@ -186,7 +185,7 @@ impl Member {
     /// Whether its files may go into a snapshot. That would make final what `replay: Report` has
     /// given up while there is a copy.
     fn is_settled(&self, view: &View) -> bool {
-        view.app == Condition::Serving && (view.kept.is_none() || self.custody.is_settled())
+        view.app == Condition::Serving && (view.kept.is_none() || self.kept_files.is_settled())
     }
 
     fn vote(&self, view: &View) -> Option<PointVote> {
@@ -196,7 +195,7 @@ impl Member {
         // A vote for a later call would count again after each point until then.
         let asked = view.demanded.filter(|it| *it <= self.last_call);
         // Rule 86: a snapshot saves the others' files before their replays can differ too.
-        let doubted = view.kept.filter(|_| self.custody.has_other_files());
+        let doubted = view.kept.filter(|_| self.kept_files.has_other_files());
         let doubted = doubted.map(|it| it.finished.min(self.last_call));
         let doubted = doubted.filter(|it| *it > self.last_point.ordinal());
         // Rule 89: a point that has not repaired the app calls for the next one.

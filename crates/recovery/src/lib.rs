@@ -6,7 +6,7 @@
 //! and the simulator both run them. Nothing here uses files, sockets, clocks or randomness.
 //!
 //! A [`replay::Planner`] decides which calls a replay sends, and a [`directory::Member`] what happens
-//! to the files of a `Directory` app. A [`differences::Conduct`] decides when an app whose responses
+//! to the files of a `Directory` app. A [`differences::Differences`] decides when an app whose responses
 //! differ is repaired.
 //! [`key_expiry`] and an [`AnchorSearch`] decide where a bounded ledger begins.
 

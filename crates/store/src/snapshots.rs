@@ -29,7 +29,7 @@ use tokio::sync::watch;
 pub use writer::SnapshotWriter;
 
 use super::directory_snapshots::DirectorySnapshots;
-use crate::conduct::SharedConduct;
+use crate::differences::SharedDifferences;
 
 /// The extensions of a snapshot's files: its bytes, and its manifest.
 const DATA: &str = "snapshot";
@@ -84,7 +84,7 @@ pub struct Snapshots {
     changed: watch::Sender<u64>,
     /// The snapshots of a `Directory` app, which has no others.
     directories: Option<Arc<DirectorySnapshots>>,
-    conduct: Arc<SharedConduct>,
+    differences: Arc<SharedDifferences>,
 }
 
 #[derive(Default)]
@@ -111,7 +111,7 @@ impl Snapshots {
             wanted: watch::Sender::new(None),
             changed: watch::Sender::new(0),
             directories: None,
-            conduct: Arc::default(),
+            differences: Arc::default(),
         };
         snapshots.read()?;
         Ok(snapshots)
@@ -130,8 +130,8 @@ impl Snapshots {
     }
 
     /// How the responses of this version's app have compared with the others'.
-    pub const fn conduct(&self) -> &Arc<SharedConduct> {
-        &self.conduct
+    pub const fn differences(&self) -> &Arc<SharedDifferences> {
+        &self.differences
     }
 
     fn read(&self) -> Result<(), SnapshotError> {

@@ -206,7 +206,7 @@ impl Reporter {
     /// An app without state has nothing to repair.
     fn is_opposed(&self) -> bool {
         self.state != StateKind::None
-            && self.snapshots.conduct().opposed().is_some()
+            && self.snapshots.differences().opposed().is_some()
             && self.health.borrow().healthy
     }
 

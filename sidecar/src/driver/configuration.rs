@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use byzantine_base::config::App;
 use byzantine_consensus::{Approvals, Execution, Members, Outcome, Sequence};
-use byzantine_store::conduct::SharedConduct;
+use byzantine_store::differences::SharedDifferences;
 use byzantine_store::evidence::EvidenceStore;
 use byzantine_store::version_settings::Conversion;
 use byzantine_submission::AppHealth;
@@ -48,7 +48,7 @@ pub(crate) struct ConfigurationParts {
     pub(crate) due_point: watch::Receiver<Option<DuePoint>>,
     pub(crate) conversion: Option<Conversion>,
     pub(crate) readers: Option<ReaderPort>,
-    pub(crate) conduct: Arc<SharedConduct>,
+    pub(crate) differences: Arc<SharedDifferences>,
     pub(crate) app_timeout: Duration,
     /// Absent without upstreams.
     pub(crate) outcalls: Option<Arc<OutcallExchange>>,

@@ -24,7 +24,7 @@ use byzantine_peers::{Peers, is_guest};
 use byzantine_proof::{ClientSignature, Configuration, Digest, ReplicaId};
 use byzantine_recovery::Disclosure;
 use byzantine_store::blobs::BlobStore;
-use byzantine_store::conduct::SharedConduct;
+use byzantine_store::differences::SharedDifferences;
 use byzantine_store::directory;
 use byzantine_store::journal::JournalLog;
 use byzantine_store::ledger::{Ledger, LedgerError};
@@ -89,7 +89,7 @@ pub(super) struct DriverIo {
     pub(super) backlog: Backlog,
     offers: Option<Offers>,
     readers: Option<ReaderPort>,
-    conduct: Arc<SharedConduct>,
+    differences: Arc<SharedDifferences>,
     due_point: watch::Receiver<Option<DuePoint>>,
     app_timeout: Duration,
     outcalls: Option<Arc<OutcallExchange>>,
@@ -130,7 +130,7 @@ impl DriverIo {
             backlog: std::mem::take(&mut configuration.backlog),
             offers: configuration.offers.take(),
             readers: configuration.readers.clone(),
-            conduct: Arc::clone(&configuration.conduct),
+            differences: Arc::clone(&configuration.differences),
             due_point: configuration.due_point.clone(),
             app_timeout: configuration.app_timeout,
             outcalls: configuration.outcalls.clone(),
@@ -190,8 +190,8 @@ impl DriverIo {
     /// Sends and tells what the comparison of answers has come to.
     pub(super) fn report_comparison(&mut self) {
         for finding in self.comparison.take_findings() {
-            if self.conduct.is_active() {
-                self.conduct.tell(finding);
+            if self.differences.is_active() {
+                self.differences.tell(finding);
             }
         }
         self.notices.splits(|f| self.comparison.take_splits(f));
@@ -202,7 +202,7 @@ impl DriverIo {
                 Effect::Reordered(request) => self.parts.telemetry.reordered(&request),
                 Effect::Outvoted(replica, sequence, index) => {
                     self.notices.outvoted(replica, sequence, index);
-                    if replica == self.own && !self.conduct.is_active() {
+                    if replica == self.own && !self.differences.is_active() {
                         self.parts.diverged.send_replace(Some(sequence));
                     }
                 }
@@ -450,7 +450,7 @@ impl World for DriverIo {
     }
 
     fn is_idle(&self, member: ReplicaId) -> bool {
-        self.conduct.is_idle(member)
+        self.differences.is_idle(member)
     }
 
     fn serves_read(&self, request: &Request) -> bool {

@@ -188,7 +188,7 @@ impl Opened<'_> {
             due_point: shared.due_point.subscribe(),
             conversion: seat.foundation.version.conversion(&seat.chain),
             readers: shared.readers.clone(),
-            conduct: Arc::clone(seat.foundation.stores.snapshots.conduct()),
+            differences: Arc::clone(seat.foundation.stores.snapshots.differences()),
             app_timeout: seat.foundation.config.app.timeout,
             outcalls: shared.outcalls.clone(),
         };
@@ -316,7 +316,7 @@ impl Seat<'_> {
             ledger: Arc::clone(&stores.ledger),
             store: Arc::clone(stores.snapshots.directories().filter(|_| is_current)?),
             health: shared.health.clone(),
-            conduct: Arc::clone(stores.snapshots.conduct()),
+            differences: Arc::clone(stores.snapshots.differences()),
             data: config.data.clone(),
             orders: Orders::of(&config.data),
             can_request: has_requested_points(self.configuration()),

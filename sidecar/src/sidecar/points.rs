@@ -16,7 +16,7 @@ use byzantine_executor::AcknowledgedWrites;
 use byzantine_proof::{ReplicaId, SecretKey};
 use byzantine_recovery::directory::{Condition, Duty, Event, Report, View};
 use byzantine_recovery::{OrderKind, RestartPlace};
-use byzantine_store::conduct::SharedConduct;
+use byzantine_store::differences::SharedDifferences;
 use byzantine_store::directory_snapshots::{DirectorySnapshots, Kept, Peers, PointReport};
 use byzantine_store::ledger::Ledger;
 use byzantine_store::orders::Orders;
@@ -47,7 +47,7 @@ pub(super) struct PointMember {
     pub(super) ledger: Arc<Ledger>,
     pub(super) store: Arc<DirectorySnapshots>,
     pub(super) health: watch::Receiver<AppHealth>,
-    pub(super) conduct: Arc<SharedConduct>,
+    pub(super) differences: Arc<SharedDifferences>,
     pub(super) data: PathBuf,
     pub(super) orders: Orders,
     /// Whether the configuration has requested points and agreed skips.
@@ -115,9 +115,11 @@ impl PointMember {
         });
         let newest = self.store.clean_offers().into_iter().next();
         view.offered = newest.map(|it| (it.summary.point.ordinal, it.summary.digest()));
-        (view.needs_vouchers, view.agreed) =
-            (self.conduct.is_active(), self.conduct.newest_agreed());
-        view.opposed = self.conduct.opposed();
+        (view.needs_vouchers, view.agreed) = (
+            self.differences.is_active(),
+            self.differences.newest_agreed(),
+        );
+        view.opposed = self.differences.opposed();
         view.staged = self.store.staged().map(|it| it.digest());
         self.orders.add_to(&mut view);
         view.is_approval_used = view.approval.is_some_and(|approved| {

@@ -65,7 +65,7 @@ impl Seat<'_> {
                 StateKind::Durable => config.enrolment.is_none(),
                 StateKind::None | StateKind::Directory => false,
             };
-            transfer.follow_conduct(is_current.then(|| health.clone()), is_rebuilt_in_turn);
+            transfer.follow_differences(is_current.then(|| health.clone()), is_rebuilt_in_turn);
         }
         Ok((transfer, messages, commands))
     }

@@ -60,11 +60,14 @@ impl Transfer {
         for manifest in self.parts.snapshots.unverified() {
             // An app that reported another state is outvoted. Before behavior version 8, that has
             // made its snapshots doubtful.
-            let (conduct, call) = (Arc::clone(self.parts.snapshots.conduct()), manifest.ordinal);
+            let (differences, call) = (
+                Arc::clone(self.parts.snapshots.differences()),
+                manifest.ordinal,
+            );
             if self.certified_state(&manifest).await?.is_some()
-                && !conduct.conduct().is_outvoted_from(call)
+                && !differences.lock().is_outvoted_from(call)
             {
-                conduct.tell(Event::Certified(call));
+                differences.tell(Event::Certified(call));
                 self.verify(manifest).await;
             }
         }

@@ -49,14 +49,14 @@ fn encode(claim: &Claim) -> Bytes {
 impl Transfer {
     /// Applies the rules for responses that differ. `health` is that of the service's version of the
     /// app, if this replica runs it. `is_rebuilt_in_turn` says that it is repaired by replay.
-    pub(crate) fn follow_conduct(
+    pub(crate) fn follow_differences(
         &mut self,
         health: Option<watch::Receiver<AppHealth>>,
         is_rebuilt_in_turn: bool,
     ) {
         let parts = &self.parts;
         let last_call = parts.ledger.tip().ordinal;
-        (parts.snapshots.conduct()).begin(&parts.membership, parts.replica, last_call);
+        (parts.snapshots.differences()).begin(&parts.membership, parts.replica, last_call);
         if let Some(store) = parts.snapshots.directories() {
             store.set_prunable(0);
         }
@@ -69,10 +69,10 @@ impl Transfer {
 
     /// Rule 35: nothing that a guest says is counted.
     pub(super) async fn take_claim(&mut self, from: ReplicaId, claim: Claim) -> Result<(), Ended> {
-        if !self.others.contains(&from) || !self.parts.snapshots.conduct().is_active() {
+        if !self.others.contains(&from) || !self.parts.snapshots.differences().is_active() {
             return Ok(());
         }
-        self.parts.snapshots.conduct().hear(from, claim);
+        self.parts.snapshots.differences().hear(from, claim);
         self.exchange(|exchange| {
             exchange.review();
             Vec::new()
@@ -92,7 +92,7 @@ impl Transfer {
     }
 
     pub(super) async fn tell_claim(&mut self) -> Result<(), Ended> {
-        if !self.parts.snapshots.conduct().is_active() {
+        if !self.parts.snapshots.differences().is_active() {
             return Ok(());
         }
         let mut claim = Claim {
@@ -104,8 +104,8 @@ impl Transfer {
             return Ok(());
         };
         claim.votes = (claims.health.as_ref()).is_some_and(|it| it.borrow().healthy);
-        let conduct = self.parts.snapshots.conduct();
-        claim.wants_turn = claims.is_rebuilt_in_turn && conduct.ask_for_turn(claim.votes);
+        let differences = self.parts.snapshots.differences();
+        claim.wants_turn = claims.is_rebuilt_in_turn && differences.ask_for_turn(claim.votes);
         let is_known =
             |(last, at): &(Claim, Instant)| *last == claim && at.elapsed() < REPEAT_INTERVAL;
         if claims.sent.as_ref().is_some_and(is_known) {
@@ -123,16 +123,16 @@ impl Transfer {
     /// Rule 90: the snapshots for which this replica vouches. A `Memory` or `Durable` app that was
     /// outvoted leaves it only the certified ones, until the next of those.
     fn vouch(&mut self) -> Vec<Digest> {
-        let (snapshots, conduct) = (&self.parts.snapshots, self.parts.snapshots.conduct());
+        let (snapshots, differences) = (&self.parts.snapshots, self.parts.snapshots.differences());
         if let Some(store) = snapshots.directories() {
             return store.vouched();
         }
         let (mut offered, uncertified) = (snapshots.offered(), snapshots.uncertified());
         if let Some(newest) = offered.iter().find(|it| !uncertified.contains(it)) {
-            conduct.tell(Event::Certified(newest.ordinal));
+            differences.tell(Event::Certified(newest.ordinal));
         }
-        let vouches = !conduct.conduct().is_outvoted();
-        self.offers.record_vouchers(conduct.vouchers(), vouches);
+        let vouches = !differences.lock().is_outvoted();
+        self.offers.record_vouchers(differences.vouchers(), vouches);
         offered.retain(|it| vouches || !uncertified.contains(it));
         offered.iter().map(Manifest::digest).collect()
     }

@@ -107,7 +107,7 @@ impl Exchange {
         self.compare_points();
         let mut outbox = self.report(now);
         // Members may be waiting for the report at a restart point.
-        let is_urgent = !outbox.is_empty() && self.snapshots.conduct().is_active();
+        let is_urgent = !outbox.is_empty() && self.snapshots.differences().is_active();
         let wanted = self.snapshots.wanted().is_some();
         self.wanted_since = wanted.then(|| self.wanted_since.unwrap_or(now));
         if let Err(error) = self.choose_download(now) {
@@ -115,7 +115,7 @@ impl Exchange {
         }
         outbox.extend(self.continue_download(now));
         if self.fetch.is_none() && !wanted {
-            let reports = (&self.reports, self.snapshots.conduct().is_active());
+            let reports = (&self.reports, self.snapshots.differences().is_active());
             outbox.extend(self.comparisons.tick(&self.store, reports, now));
             if self.store.has_garbage()
                 && !is_urgent
@@ -171,25 +171,25 @@ impl Exchange {
 
     /// Counts the holders of each snapshot, and records what follows from their number.
     pub(super) fn review(&mut self) {
-        let conduct = Arc::clone(self.snapshots.conduct());
+        let differences = Arc::clone(self.snapshots.differences());
         let count = |this: &mut Self| {
-            let mut vouched = conduct.vouchers();
+            let mut vouched = differences.vouchers();
             vouched.insert(this.replica, this.store.vouched());
             let own = (this.replica, &this.store.clean_offers()[..]);
             this.reports.count(own, &vouched);
         };
         count(self);
         self.certify();
-        if !conduct.is_active() {
+        if !differences.is_active() {
             return;
         }
-        let vouched = conduct.conduct().vouched();
+        let vouched = differences.lock().vouched();
         if let Some(Err(error)) = vouched.map(|it| self.store.vouch(it)) {
             self.snapshots.note_trouble(&error.to_string());
         }
         count(self);
         self.store.set_prunable(self.reports.holdings.prunable());
-        conduct.set_holdings(self.reports.holdings.clone());
+        differences.set_holdings(self.reports.holdings.clone());
     }
 
     fn certify(&self) {
@@ -239,7 +239,7 @@ impl Exchange {
 
     /// Begins a download, unless one is running that is still needed and still served.
     fn choose_download(&mut self, now: Instant) -> Result<(), SnapshotError> {
-        let chosen = self.snapshots.conduct().chosen();
+        let chosen = self.snapshots.differences().chosen();
         if let Some(fetch) = &self.fetch {
             let needed = match fetch.purpose() {
                 Purpose::Recovery => self.wanted_since.is_some(),
@@ -303,7 +303,7 @@ impl Exchange {
     fn candidate(&self, chosen: Option<Digest>, now: Instant) -> Option<Offer> {
         let own = self.store.offers();
         let (wanted, holdings) = (self.snapshots.wanted(), &self.reports.holdings);
-        let needs_vouchers = self.snapshots.conduct().is_active();
+        let needs_vouchers = self.snapshots.differences().is_active();
         let newest_own = own.first().map_or(0, |it| it.summary.point.ordinal);
         let overdue = self
             .wanted_since
@@ -348,7 +348,10 @@ impl Exchange {
         tracing::info!(snapshot = ?fetch.snapshot(), "fetched a snapshot");
         self.faulty.clear();
         if fetch.purpose() == Purpose::Choice
-            && self.snapshots.conduct().is_passed_over(fetch.snapshot())
+            && self
+                .snapshots
+                .differences()
+                .is_passed_over(fetch.snapshot())
         {
             self.store.discard(fetch.snapshot());
         }

@@ -14,8 +14,8 @@ use byzantine_base::config::{App, StateKind};
 use byzantine_base::runtime::tasks::lock;
 use tokio::time::Instant;
 
-use super::custody::Custody;
 use super::listening::ListeningSockets;
+use super::main_process::MainProcess;
 
 /// The longest instance number in bytes.
 const MAX_INSTANCE_BYTES: usize = 256;
@@ -73,7 +73,7 @@ pub(crate) struct Instances {
     record: PathBuf,
     downtimes: AtomicU64,
     supervised: AtomicU64,
-    custody: OnceLock<Arc<Custody>>,
+    main: OnceLock<Arc<MainProcess>>,
     last: Mutex<Option<(Instant, Option<Instance>)>>,
 }
 
@@ -110,7 +110,7 @@ impl Instances {
             record,
             downtimes: AtomicU64::new(0),
             supervised: AtomicU64::new(0),
-            custody: OnceLock::new(),
+            main: OnceLock::new(),
             last: Mutex::default(),
         }
     }
@@ -192,20 +192,20 @@ impl Instances {
     }
 
     /// Only the main process of a `Directory` app has one.
-    pub(crate) fn custody(&self) -> Option<&Arc<Custody>> {
-        self.custody.get()
+    pub(crate) fn main(&self) -> Option<&Arc<MainProcess>> {
+        self.main.get()
     }
 
-    pub(crate) fn place_in(&self, custody: Arc<Custody>) {
-        self.custody.get_or_init(|| custody);
+    pub(crate) fn set_main(&self, main: Arc<MainProcess>) {
+        self.main.get_or_init(|| main);
     }
 
     /// This supervised instance listens, so clients may reach it.
     pub(crate) fn note_up(&self, instance: &Instance) {
-        if let Some(custody) = self.custody()
+        if let Some(main) = self.main()
             && self.current().as_ref() == Some(instance)
         {
-            custody.gate.open();
+            main.gate.open();
         }
     }
 

@@ -21,8 +21,8 @@ pub(crate) use super::control::Ending;
 use super::control::{
     COMMAND_ENDED, LONGEST_REPLY, REPORT_LOCKS, RUN_COMMAND, START_APP, termination,
 };
-use super::custody::Custody;
 use super::instance::{Instance, Instances};
+use super::main_process::MainProcess;
 
 /// The pause after a connection could not be accepted.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(250);
@@ -40,11 +40,11 @@ pub(crate) struct Supervisor {
 /// Evidence that no process of the app is alive.
 pub(crate) struct Stopped(UnixStream);
 
-/// The connection of a started app. Dropping it kills the app, unless that is in custody.
+/// The connection of a started app. Dropping it kills the app, unless that is the main process.
 struct Running {
     connection: Arc<UnixStream>,
     /// Absent for a reader.
-    custody: Option<Arc<Custody>>,
+    main: Option<Arc<MainProcess>>,
     /// Ends with the connection; `None` if the app crashed.
     exit: JoinHandle<Option<Ending>>,
     /// Those of a reader's locks.
@@ -86,8 +86,8 @@ impl Supervisor {
     /// Lets the app shut down, and waits until it has. `None` if it crashed instead.
     pub(crate) async fn terminate(&mut self, grace: Duration) -> Option<(Stopped, Ending)> {
         let running = self.running.as_mut()?;
-        if let Some(custody) = &running.custody {
-            custody.gate.clear().await;
+        if let Some(main) = &running.main {
+            main.gate.clear().await;
         }
         send(&running.connection, termination(grace).as_bytes());
         let ending = (&mut running.exit).await;
@@ -121,10 +121,10 @@ impl Supervisor {
         // The app may have ended just before.
         let mut reply = [0; LONGEST_REPLY];
         if let Some(last) = last
-            && let Some(custody) = &last.custody
+            && let Some(main) = &last.main
             && let Ok(length) = nix::unistd::read(&last.connection, &mut reply)
         {
-            custody.record(&reply[..length]);
+            main.record(&reply[..length]);
         }
         stopped
     }
@@ -133,7 +133,7 @@ impl Supervisor {
     fn disconnect(&mut self) -> Option<Running> {
         let running = self.running.take()?;
         running.exit.abort();
-        running.custody.iter().for_each(|it| it.end());
+        running.main.iter().for_each(|it| it.end());
         // The supervisor may be gone.
         let _ = SockRef::from(&running.connection).shutdown(Shutdown::Write);
         Some(running)
@@ -154,11 +154,11 @@ impl Supervisor {
     /// Starts the app. The returned instance is the current one until the app exits.
     #[allow(clippy::unused_async, reason = "it must be called in a runtime")]
     pub(crate) async fn start(&mut self, stopped: Stopped, instances: Arc<Instances>) -> Instance {
-        let (connection, custody) = (Arc::new(stopped.0), instances.custody().cloned());
+        let (connection, main) = (Arc::new(stopped.0), instances.main().cloned());
         let (reporter, reports) = mpsc::channel(1);
         let instance = instances.advance();
-        if let Some(custody) = &custody {
-            custody.begin(&connection);
+        if let Some(main) = &main {
+            main.begin(&connection);
         }
         send(&connection, &[START_APP]);
         let (watched, started) = (Arc::clone(&connection), instance.clone());
@@ -173,7 +173,7 @@ impl Supervisor {
         };
         self.running = Some(Running {
             connection,
-            custody,
+            main,
             exit,
             reports,
         });
@@ -212,9 +212,9 @@ async fn await_exit(
     let read = || Ok(nix::unistd::read(&connection, &mut reply)?);
     let length = connection.async_io(Interest::READABLE, read).await;
     let reply = &reply[..length.unwrap_or(0)];
-    if let Some(custody) = instances.custody() {
-        custody.record(reply);
-        custody.end();
+    if let Some(main) = instances.main() {
+        main.record(reply);
+        main.end();
     }
     instances.retire(&started);
     Ending::of(reply)

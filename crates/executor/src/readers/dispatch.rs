@@ -79,7 +79,7 @@ impl Executor {
     async fn review_readers(&mut self) {
         if let Some(readers) = self.rebuilder.readers()
             && let Some(sequence) = readers.review().await
-            && !self.rebuilder.conduct().is_active()
+            && !self.rebuilder.differences().is_active()
         {
             self.rebuilder.diverged(&mut self.app, sequence).await;
         }

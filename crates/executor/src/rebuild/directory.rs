@@ -9,7 +9,7 @@ use std::time::Duration;
 use byzantine_base::error::LedgerError;
 use byzantine_consensus::Sequence;
 use byzantine_recovery::PointCause;
-use byzantine_recovery::directory::{self, Passage};
+use byzantine_recovery::directory::{self, PointStep};
 use byzantine_recovery::replay::Event;
 use byzantine_store::directory_snapshots::RestartPoint;
 use tokio::time::Instant;
@@ -77,8 +77,8 @@ impl Directory {
             self.points.point_state().tell(directory::Event::Resumed);
             tracker.snapshots.satisfied();
         }
-        let conduct = tracker.snapshots.conduct();
-        let owed = (self.is_muted && conduct.is_active()).then(|| conduct.conduct().owed());
+        let differences = tracker.snapshots.differences();
+        let owed = (self.is_muted && differences.is_active()).then(|| differences.lock().owed());
         tracker.replayer.set_owed(owed.unwrap_or(u64::MAX));
         tracker.replayer.suspect(app.take_dropped());
         let (started, applied) = self.points.restore(app, &tracker.health, tracker.due).await;
@@ -236,9 +236,9 @@ impl Directory {
                 .await;
         }
         match self.points.approach(point, &tracker.health).await {
-            Passage::Skipped => return,
-            Passage::Restore => return tracker.forget_state(),
-            Passage::Restart => {}
+            PointStep::Skipped => return,
+            PointStep::Restore => return tracker.forget_state(),
+            PointStep::Restart => {}
         }
         let passed = self.points.pass((point, cause), app, &tracker.health).await;
         if !matches!(passed, Err(StopFailure::Crashed)) {

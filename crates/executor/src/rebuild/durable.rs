@@ -52,7 +52,7 @@ impl Durable {
         if applied == 0 {
             marks.note_empty();
             let rebuilt = differences::Event::Rebuilt(None);
-            tracker.snapshots.conduct().tell(rebuilt);
+            tracker.snapshots.differences().tell(rebuilt);
         }
         match marks.diverged_at() {
             Some(ordinal) if applied >= ordinal => {

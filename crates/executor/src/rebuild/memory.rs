@@ -66,7 +66,7 @@ impl Memory {
         app.instances().mark_used(&instance);
         self.restorer.marks().end_restore();
         tracker.begin_rebuild(instance.clone(), 0);
-        tracker.snapshots.conduct().tell(Event::Rebuilt(None));
+        tracker.snapshots.differences().tell(Event::Rebuilt(None));
         self.restorer.rebuild(tracker, app, &instance, end).await;
     }
 

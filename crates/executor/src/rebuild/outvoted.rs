@@ -8,7 +8,7 @@ use std::time::Duration;
 use byzantine_base::telemetry::unix_milliseconds;
 use byzantine_consensus::{Answer, Execution, Outcome, Sequence};
 use byzantine_recovery::differences::Event;
-use byzantine_store::conduct::SharedConduct;
+use byzantine_store::differences::SharedDifferences;
 use byzantine_store::versions::{FAILED_IN_DISPUTE, OUTVOTED};
 use tokio::time::Instant;
 
@@ -77,31 +77,31 @@ impl Mark {
 }
 
 impl Rebuilder {
-    pub(crate) fn conduct(&self) -> &SharedConduct {
-        self.tracker.snapshots.conduct()
+    pub(crate) fn differences(&self) -> &SharedDifferences {
+        self.tracker.snapshots.differences()
     }
 
     /// Applies the marks that an earlier sidecar process has stored. `last_call` is the last call
     /// in the ledger at startup.
     pub(crate) fn recall_outvoted(&self, last_call: u64) {
         if self.doubts.outvoted.is_set {
-            self.conduct().tell(Event::Restarted(last_call.max(1)));
+            self.differences().tell(Event::Restarted(last_call.max(1)));
         }
         if self.doubts.failed.is_set {
-            self.conduct().tell(Event::Failed(last_call));
+            self.differences().tell(Event::Failed(last_call));
         }
     }
 
     /// The positions and ordinals of the batch's inherited writes: those that were ordered before
     /// this sidecar process first ran an uncertified batch without abstaining (rule 89).
     pub(crate) fn inherited_writes(&self, batch: &Execution) -> Vec<(usize, u64)> {
-        if !self.conduct().is_active() || matches!(self.strategy, Strategy::Stateless) {
+        if !self.differences().is_active() || matches!(self.strategy, Strategy::Stateless) {
             return Vec::new();
         }
-        let conduct = self.conduct().conduct();
+        let differences = self.differences().lock();
         let writes = batch.items.iter().enumerate().filter(|it| is_write(it.1));
         let calls = writes.filter_map(|(position, it)| Some((position, ordinal(it)?)));
-        calls.filter(|it| conduct.has_inherited(it.1)).collect()
+        calls.filter(|it| differences.has_inherited(it.1)).collect()
     }
 
     /// Keeps the responses to [`Self::inherited_writes`] until they can be checked.
@@ -137,11 +137,11 @@ impl Rebuilder {
 
     /// Records whether the app was outvoted, and rebuilds an opposed app whose turn has come. Call
     /// this between two batches.
-    pub(crate) async fn review_conduct(&mut self, app: &mut Caller) {
+    pub(crate) async fn review_differences(&mut self, app: &mut Caller) {
         self.check_inherited(app).await;
         let (is_outvoted, is_opposed) = {
-            let conduct = self.conduct().conduct();
-            (conduct.is_outvoted(), conduct.opposed().is_some())
+            let differences = self.differences().lock();
+            (differences.is_outvoted(), differences.opposed().is_some())
         };
         // During a rebuild, the serving record describes the new files, not the outvoted app.
         let is_due = self.strategy.points().is_none()
@@ -159,7 +159,7 @@ impl Rebuilder {
         if !matches!(self.strategy, Strategy::Memory(_) | Strategy::Durable(_)) {
             return;
         }
-        let has_failed = self.conduct().conduct().has_failed_write();
+        let has_failed = self.differences().lock().has_failed_write();
         if self.applied().is_some() && self.doubts.failed.set(has_failed) {
             self.doubts.failed.store();
         }
@@ -183,8 +183,8 @@ impl Rebuilder {
             .then_some(since);
         let has_waited = |it: Instant| it.elapsed() >= TIME_TO_VOID;
         let lacks = self.doubts.lacks_since.is_some_and(has_waited);
-        self.conduct().tell(Event::Lacks(lacks));
-        if self.conduct().take_turn(unix_milliseconds()) {
+        self.differences().tell(Event::Lacks(lacks));
+        if self.differences().take_turn(unix_milliseconds()) {
             tracing::warn!(
                 "other replicas gave other responses than this app; it is its turn to be rebuilt"
             );

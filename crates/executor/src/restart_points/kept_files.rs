@@ -66,7 +66,7 @@ impl RestartPoints {
     async fn view(&self) -> View {
         let mut view = self.store.view();
         view.can_request = self.placement.do_peers_report();
-        view.needs_vouchers = self.report.conduct().is_active();
+        view.needs_vouchers = self.report.differences().is_active();
         if let Some(kept) = &mut view.kept {
             let lacks = self.placement.has_acknowledged_write_after(kept.finished);
             kept.is_complete = !lacks.await;
@@ -242,7 +242,7 @@ impl RestartPoints {
             let step = store.point_state().member().after_replaying(&view);
             if let (CheckStep::Warn, Some(kept)) = (step, view.kept) {
                 let missed = differences::Event::Missed(kept.finished);
-                self.report.conduct().tell(missed);
+                self.report.differences().tell(missed);
             }
             if step == CheckStep::StopAndCompare {
                 self.stop_readers().await;

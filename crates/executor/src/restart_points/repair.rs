@@ -29,15 +29,17 @@ impl RestartPoints {
         let Some((_, own)) = self.captured.filter(|it| it.0 == point.ordinal) else {
             return true;
         };
-        let (conduct, began, mut is_fetching) = (self.report.conduct(), Instant::now(), false);
+        let (differences, began, mut is_fetching) =
+            (self.report.differences(), Instant::now(), false);
         let has = |snapshot: Digest| {
             let offers = self.store.clean_offers();
             offers.iter().any(|it| it.summary.digest() == snapshot)
         };
-        let awaits_times = || conduct.is_split(point) && self.store.retiming().open_at().is_some();
+        let awaits_times =
+            || differences.is_split(point) && self.store.retiming().open_at().is_some();
         let mut choice = Choice::Wait(false);
         while has(own) {
-            choice = conduct.choose(began.elapsed());
+            choice = differences.choose(began.elapsed());
             is_fetching |= matches!(choice, Choice::Take(..));
             match choice {
                 Choice::Take(snapshot, _) if has(snapshot) => break,
@@ -52,12 +54,12 @@ impl RestartPoints {
         let retimed = self.store.retiming().end().filter(|it| has(*it));
         let snapshot = match choice {
             Choice::Take(snapshot, _) if has(snapshot) => snapshot,
-            _ if conduct.is_certified(own) => own,
+            _ if differences.is_certified(own) => own,
             _ => retimed.unwrap_or(own),
         };
         if is_fetching || retimed.is_some() {
             let store = Arc::clone(&self.store);
-            conduct.end_choice(snapshot);
+            differences.end_choice(snapshot);
             run_blocking(move || store.continue_from(point, snapshot)).await;
         }
         if snapshot != own {
@@ -83,13 +85,13 @@ impl RestartPoints {
         // A sidecar that was killed while it chose between two snapshots may have left both.
         if let Some(it) = restored
             .as_ref()
-            .filter(|_| self.report.conduct().is_active())
+            .filter(|_| self.report.differences().is_active())
         {
             self.store.continue_from(it.point, it.digest());
         }
         let digest = restored.map_or(Digest::of(&[]), |it| it.digest());
         let is_vouched = self.store.vouched().contains(&digest);
         let start = point.map(|it| (it.into(), digest, is_vouched));
-        self.report.conduct().tell(Event::Rebuilt(start));
+        self.report.differences().tell(Event::Rebuilt(start));
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_base::runtime::tasks::run_blocking;
-use byzantine_recovery::directory::Passage;
+use byzantine_recovery::directory::PointStep;
 use byzantine_status::Cause;
 use byzantine_store::directory_snapshots::{RestartPoint, Topic};
 use tokio::time::Instant;
@@ -25,20 +25,20 @@ const SILENT_WAIT: Duration = Duration::from_secs(2);
 
 impl RestartPoints {
     /// Decides how the next restart point is passed, and skips it if it is one to skip.
-    pub(crate) async fn approach(&mut self, point: RestartPoint, health: &Health) -> Passage {
+    pub(crate) async fn approach(&mut self, point: RestartPoint, health: &Health) -> PointStep {
         if !self.store.skipped_points().contains(point.ordinal) {
-            let passage = if self.placement.are_skips_agreed_at(point) {
+            let step = if self.placement.are_skips_agreed_at(point) {
                 self.agree(point, health).await
             } else if self.has_given_up() {
-                Passage::Skipped
+                PointStep::Skipped
             } else {
-                Passage::Restart
+                PointStep::Restart
             };
-            if passage != Passage::Skipped {
-                return passage;
+            if step != PointStep::Skipped {
+                return step;
             }
             if !self.record_skip(point).await && !self.placement.are_skips_agreed_at(point) {
-                return Passage::Restart;
+                return PointStep::Restart;
             }
         }
         if !self.store.has_warning(Topic::Shutdown) {
@@ -47,21 +47,21 @@ impl RestartPoints {
         }
         self.request_snapshot();
         self.count_from(Some(point));
-        Passage::Skipped
+        PointStep::Skipped
     }
 
     /// Rule 83: waits until it is decided whether the members skip `point`. A replica that has
     /// given up stopping its app executes no later call until then.
-    async fn agree(&self, point: RestartPoint, health: &Health) -> Passage {
+    async fn agree(&self, point: RestartPoint, health: &Health) -> PointStep {
         let (point_state, began) = (self.store.point_state(), Instant::now());
         if self.has_given_up() {
             self.store.set_gave_up_at(Some(point.ordinal));
         }
         let (mut peers, mut snapshots) = (point_state.peers.subscribe(), self.report.changes());
-        let passage = loop {
+        let step = loop {
             let waited = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
-            if let Some(passage) = self.store.view().passage(point.ordinal, waited) {
-                break passage;
+            if let Some(step) = self.store.view().step_at(point.ordinal, waited) {
+                break step;
             }
             if began.elapsed() >= SILENT_WAIT {
                 health.rebuilding(Cause::AwaitsRestartPoint);
@@ -74,7 +74,7 @@ impl RestartPoints {
             }
         };
         self.report.satisfied();
-        passage
+        step
     }
 
     /// Rule 83: if this replica has supported skipping `point`, waits until the other members have

@@ -5,7 +5,7 @@
 
 use byzantine_proof::Digest;
 
-use super::{Claim, Conduct, Holdings, voters};
+use super::{Claim, Differences, Holdings, voters};
 use crate::directory::Seat;
 
 /// How long any number of members may wait at a point. One that waits longer must say that it does
@@ -33,7 +33,7 @@ pub enum Choice {
     Take(Digest, bool),
 }
 
-impl Conduct {
+impl Differences {
     /// The step after [`Event::Captured`](super::Event::Captured), once it has waited so many
     /// milliseconds.
     pub fn choose(

@@ -3,7 +3,7 @@
 //! Safety does not depend on it. Two that were rebuilt together would only cost the quorum, and a
 //! replay that stops would cost a replica.
 
-use super::{Claim, Conduct, voters};
+use super::{Claim, Differences, voters};
 use crate::directory::Seat;
 
 /// How long a member asks for a turn before it takes one. No claim counts for longer, so two members
@@ -127,7 +127,7 @@ impl Turns {
     }
 }
 
-impl Conduct {
+impl Differences {
     /// Whether the app may lack a write that other apps have, because it failed here.
     pub fn has_failed_write(&self) -> bool {
         self.turns.evidence.failure == Failure::Present

@@ -209,7 +209,7 @@ impl Member {
         let is_due = self.adoption.offer == Some(Offer::Due);
         if is_due {
             self.adoption.offer = Some(Offer::Made);
-            self.custody.demand_copy();
+            self.kept_files.demand_copy();
         }
         is_due
     }
@@ -224,7 +224,7 @@ impl Member {
             && (applied.min(self.last_call)..=applied).contains(&snapshot);
         if is_due {
             self.adoption.offer = Some(Offer::Paused);
-            self.custody.demand_copy();
+            self.kept_files.demand_copy();
         }
         is_due
     }

@@ -3,7 +3,7 @@
 use byzantine_consensus::{Sequence, UnixMillis};
 use byzantine_proof::Digest;
 use byzantine_recovery::RestartPlace;
-use byzantine_recovery::differences::{Choice, Claim, Conduct, Event, Holding, Holdings};
+use byzantine_recovery::differences::{Choice, Claim, Differences, Event, Holding, Holdings};
 use byzantine_recovery::directory::Seat;
 
 const QUORUMS: (usize, usize) = (2, 3);
@@ -37,20 +37,20 @@ fn peers(own: u8, idle: &[u8]) -> Vec<(u8, Claim)> {
     (0..4).filter(|it| *it != own).map(claim).collect()
 }
 
-fn after(events: &[Event]) -> Conduct {
-    let mut conduct = Conduct::default();
+fn after(events: &[Event]) -> Differences {
+    let mut differences = Differences::default();
     for event in [Event::Rebuilt(None), Event::Live(1)].iter().chain(events) {
-        conduct.observe(*event);
+        differences.observe(*event);
     }
-    conduct
+    differences
 }
 
 fn choice(members: &str, own: u8, events: &[Event], (waited, idle): (u64, &[u8])) -> Choice {
-    let mut conduct = after(events);
+    let mut differences = after(events);
     let name = members.chars().nth(own.into()).unwrap();
-    conduct.observe(Event::Captured(POINT, files(name)));
+    differences.observe(Event::Captured(POINT, files(name)));
     let seat = Seat::new(own, 3, QUORUMS);
-    conduct.choose(&holdings(members), (seat, &peers(own, idle)), waited)
+    differences.choose(&holdings(members), (seat, &peers(own, idle)), waited)
 }
 
 #[test]
@@ -65,14 +65,14 @@ fn a_member_vouches_only_once_every_call_of_its_snapshot_is_known_to_be_given() 
         (&[Compared(1, 8, true), Outvoted(8)], false),
         (&[Missed(2), Compared(1, 8, true)], false),
     ] {
-        let mut conduct = after(events);
-        conduct.observe(Event::Captured(POINT, files('a')));
-        assert_eq!(conduct.vouched().is_some(), vouches, "{events:?}");
-        conduct.review(&holdings("aA-b"));
-        assert_eq!(conduct.vouched().is_some(), vouches, "{events:?}");
-        conduct.review(&holdings("aaab"));
-        assert_eq!(conduct.vouched(), Some(files('a')), "{events:?}");
-        assert!(!conduct.is_outvoted());
+        let mut differences = after(events);
+        differences.observe(Event::Captured(POINT, files('a')));
+        assert_eq!(differences.vouched().is_some(), vouches, "{events:?}");
+        differences.review(&holdings("aA-b"));
+        assert_eq!(differences.vouched().is_some(), vouches, "{events:?}");
+        differences.review(&holdings("aaab"));
+        assert_eq!(differences.vouched(), Some(files('a')), "{events:?}");
+        assert!(!differences.is_outvoted());
     }
 }
 
@@ -80,13 +80,13 @@ fn a_member_vouches_only_once_every_call_of_its_snapshot_is_known_to_be_given() 
 fn a_snapshot_that_is_not_vouched_for_taints_its_descendants() {
     let earlier = RestartPlace::new(4, Sequence(4), UnixMillis(0));
     for is_vouched in [false, true] {
-        let conduct = after(&[
+        let differences = after(&[
             Event::Inherited(4),
             Event::Rebuilt(Some((earlier, files('e'), is_vouched))),
             Event::Compared(5, 8, true),
             Event::Captured(POINT, files('a')),
         ]);
-        assert_eq!(conduct.vouched().is_some(), is_vouched);
+        assert_eq!(differences.vouched().is_some(), is_vouched);
     }
 }
 
@@ -140,29 +140,29 @@ fn a_member_waits_long_only_while_a_quorum_votes_without_it() {
 #[test]
 fn a_comparison_that_lacked_a_report_is_no_repair() {
     for (members, is_repaired) in [("abcd", true), ("aaa-", true), ("ab-c", false)] {
-        let mut conduct = after(&[Event::Opposed(5), Event::Captured(POINT, files('a'))]);
+        let mut differences = after(&[Event::Opposed(5), Event::Captured(POINT, files('a'))]);
         let others = (Seat::new(0, 3, QUORUMS), &peers(0, &[])[..]);
         assert_eq!(
-            conduct.choose(&holdings(members), others, 9_000),
+            differences.choose(&holdings(members), others, 9_000),
             Choice::Keep
         );
-        assert_eq!(conduct.opposed().is_none(), is_repaired, "{members}");
+        assert_eq!(differences.opposed().is_none(), is_repaired, "{members}");
     }
 }
 
 #[test]
 fn a_member_owes_everything_until_it_has_taken_part() {
-    let mut conduct = Conduct::default();
-    conduct.observe(Event::Inherited(3));
-    assert_eq!(conduct.owed(), u64::MAX);
-    assert!(conduct.has_inherited(20));
+    let mut differences = Differences::default();
+    differences.observe(Event::Inherited(3));
+    assert_eq!(differences.owed(), u64::MAX);
+    assert!(differences.has_inherited(20));
     for event in [Event::Live(11), Event::Live(15)] {
-        conduct.observe(event);
+        differences.observe(event);
     }
-    assert_eq!(conduct.owed(), 10);
-    conduct.observe(Event::Voted(12));
-    assert_eq!(conduct.owed(), 12);
-    assert!(conduct.has_inherited(10) && !conduct.has_inherited(11));
+    assert_eq!(differences.owed(), 10);
+    differences.observe(Event::Voted(12));
+    assert_eq!(differences.owed(), 12);
+    assert!(differences.has_inherited(10) && !differences.has_inherited(11));
 }
 
 #[test]
@@ -193,9 +193,9 @@ fn an_app_is_given_up_only_if_the_evidence_points_at_it() {
         (&[Restarted(1)], false),
         (&[Restarted(1), Opposed(2)], true),
     ] {
-        let mut conduct = after(events);
-        conduct.observe(Opposed(3));
-        assert_eq!(conduct.ask_for_turn(true, 0), asks, "{events:?}");
+        let mut differences = after(events);
+        differences.observe(Opposed(3));
+        assert_eq!(differences.ask_for_turn(true, 0), asks, "{events:?}");
     }
 }
 

@@ -13,7 +13,7 @@ const MAX_CHUNK_BYTES: usize = 256 << 10;
 const STABLE: Duration = Duration::from_secs(20);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Conduct {
+enum Differences {
     Correct,
     Silent,
     /// Delivers just before or after the timeout.
@@ -25,17 +25,17 @@ enum Conduct {
     Grudging,
 }
 
-const FAULTS: [Conduct; 5] = [
-    Conduct::Silent,
-    Conduct::Slow,
-    Conduct::Lying,
-    Conduct::Vanishing,
-    Conduct::Grudging,
+const FAULTS: [Differences; 5] = [
+    Differences::Silent,
+    Differences::Slow,
+    Differences::Lying,
+    Differences::Vanishing,
+    Differences::Grudging,
 ];
 
 struct World {
     random: Rng,
-    peers: Vec<Conduct>,
+    peers: Vec<Differences>,
     /// Whether a peer stops being a source once it has sent a wrong chunk.
     bans_liars: bool,
     banned: BTreeSet<usize>,
@@ -50,7 +50,7 @@ impl World {
     fn new(seed: u64) -> Self {
         let mut random = Rng::with_seed(seed);
         let faulty = (0..random.usize(..12)).map(|_| FAULTS[random.usize(..FAULTS.len())]);
-        let mut peers: Vec<Conduct> = faulty.chain([Conduct::Correct]).collect();
+        let mut peers: Vec<Differences> = faulty.chain([Differences::Correct]).collect();
         random.shuffle(&mut peers);
         let count = [1, 5, 300][random.usize(..3)];
         let longest = [100, MAX_CHUNK_BYTES][random.usize(..2)];
@@ -71,7 +71,7 @@ impl World {
     fn sources(&self) -> Vec<usize> {
         let has_left = |peer: usize| {
             let second = self.now.as_secs() + peer as u64;
-            self.peers[peer] == Conduct::Vanishing && second.is_multiple_of(4)
+            self.peers[peer] == Differences::Vanishing && second.is_multiple_of(4)
         };
         let peers = 0..self.peers.len();
         peers
@@ -82,11 +82,11 @@ impl World {
     fn delay(&mut self, peer: usize) -> Option<Duration> {
         let quick = Duration::from_millis(self.random.u64(..500));
         match self.peers[peer] {
-            Conduct::Correct => (self.now >= STABLE || self.random.bool()).then_some(quick),
-            Conduct::Lying => Some(quick),
-            Conduct::Slow => Some(Duration::from_millis(self.random.u64(4000..7000))),
-            Conduct::Grudging => (self.random.u8(..10) == 0).then_some(quick),
-            Conduct::Silent | Conduct::Vanishing => None,
+            Differences::Correct => (self.now >= STABLE || self.random.bool()).then_some(quick),
+            Differences::Lying => Some(quick),
+            Differences::Slow => Some(Duration::from_millis(self.random.u64(4000..7000))),
+            Differences::Grudging => (self.random.u8(..10) == 0).then_some(quick),
+            Differences::Silent | Differences::Vanishing => None,
         }
     }
 
@@ -110,7 +110,7 @@ impl World {
         assert!(self.downloader.open_requests() <= most);
         self.now += TICK;
         for (_, peer, chunk) in self.in_transit.extract_if(.., |it| it.0 <= self.now) {
-            if self.peers[peer] != Conduct::Lying {
+            if self.peers[peer] != Differences::Lying {
                 self.missing.remove(&chunk);
                 self.downloader.received(peer, chunk);
             } else if self.bans_liars {

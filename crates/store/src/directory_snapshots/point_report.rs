@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 use super::Kept;
 use super::skipped::MAX_RUNS;
-use crate::conduct::seat;
+use crate::differences::seat;
 
 /// How long a report is valid. Reports expire because their sender may have stopped.
 const LIFETIME: Duration = Duration::from_secs(5);

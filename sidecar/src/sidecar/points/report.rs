@@ -43,7 +43,7 @@ impl Reporter {
     ) {
         let mut status = status(&of.store.point_state().member(), view);
         (status.can_request, status.crash_safe) = (of.can_request, of.is_crash_safe);
-        status.vouches = view.needs_vouchers.then(|| of.conduct.conduct().vouches());
+        status.vouches = view.needs_vouchers.then(|| of.differences.lock().vouches());
         status.newest = view.offered.map(|it| peer_snapshot(of.member.0, it));
         let files = self.own_files(of, view, own).await;
         self.record(own.app, files.as_ref());

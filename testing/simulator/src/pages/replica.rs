@@ -1,4 +1,4 @@
-//! One correct member's app and disk. It only performs steps: the production [`Conduct`] and
+//! One correct member's app and disk. It only performs steps: the production [`Differences`] and
 //! [`Holdings`] decide on them, and [`Member`] votes for restart points.
 
 mod files;
@@ -7,9 +7,10 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use byzantine_consensus::{Execution, Judgement, Outcome, ResultVote, Sequence};
-use byzantine_recovery::differences::{Claim, Conduct, Event, Holdings};
+use byzantine_recovery::differences::{Claim, Differences, Event, Holdings};
 use byzantine_recovery::directory::{self as machine, Member};
 use byzantine_recovery::{LastPoint, PointFinder};
+use files::Snapshot;
 
 use super::comparison::Comparison;
 use super::{
@@ -17,7 +18,6 @@ use super::{
 };
 use crate::ledger::Ledger;
 use crate::world::replica_id;
-use files::Snapshot;
 
 /// How long a claim or a report counts, in milliseconds.
 const LIFETIME: u64 = 5_000;
@@ -39,7 +39,7 @@ enum App {
 #[derive(Debug)]
 pub struct Replica {
     number: usize,
-    conduct: Conduct,
+    differences: Differences,
     member: Member,
     comparison: Comparison,
     holdings: Holdings,
@@ -77,7 +77,7 @@ impl Replica {
     pub fn new(service: &Service, number: usize) -> Self {
         Self {
             number,
-            conduct: Conduct::default(),
+            differences: Differences::default(),
             member: Member::new(service.order.is_crash_safe, true),
             comparison: Comparison::default(),
             holdings: Holdings::default(),
@@ -105,8 +105,8 @@ impl Replica {
         &self.data
     }
 
-    pub const fn conduct(&self) -> &Conduct {
-        &self.conduct
+    pub const fn differences(&self) -> &Differences {
+        &self.differences
     }
 
     /// Whether its app is being rebuilt by replay, or has halted in that.
@@ -159,8 +159,8 @@ impl Replica {
     /// The next process finds so many calls in its ledger.
     pub fn begin_after(&mut self, certified: u64) {
         (self.due, self.certified) = (certified, certified);
-        self.conduct = Conduct::default();
-        self.conduct.observe(Event::Inherited(certified));
+        self.differences = Differences::default();
+        self.differences.observe(Event::Inherited(certified));
     }
 
     /// Goes on with a batch, and returns whether it has passed all of it.
@@ -176,13 +176,13 @@ impl Replica {
             self.recall(batch, recorded);
             self.due = self.due.max(last);
         } else if is_live && !batch.abstains {
-            self.conduct.observe(Event::Live(calls.start));
+            self.differences.observe(Event::Live(calls.start));
         }
         let is_done = self.advance(service, last);
         if is_done {
             self.due = self.due.max(last);
             if is_live && self.given.range(calls).next().is_some() {
-                self.conduct.observe(Event::Voted(last));
+                self.differences.observe(Event::Voted(last));
                 if self.app == App::Runs && batch.abstains {
                     self.withheld.insert(batch.sequence, self.data.clone());
                 } else if self.app == App::Runs {
@@ -229,7 +229,7 @@ impl Replica {
         if service.plan.state == State::Directory {
             self.count_holders(service);
             self.fetch_for_muted_app(service);
-        } else if self.app == App::Runs && self.conduct.take_turn(seat, now, time) {
+        } else if self.app == App::Runs && self.differences.take_turn(seat, now, time) {
             service.repairs(self.number, TURN);
             self.stop_app(service);
         }
@@ -240,7 +240,7 @@ impl Replica {
             service.idle.insert(self.number);
         }
         report.claim.wants_turn = service.plan.state == State::Memory
-            && self.conduct.ask_for_turn(report.claim.votes, now);
+            && self.differences.ask_for_turn(report.claim.votes, now);
         report.holdings = self.own_holdings().collect();
         report
     }
@@ -265,12 +265,12 @@ impl Replica {
             return;
         }
         self.certified = ledger.calls_up_to(ledger.last());
-        let was_opposed = self.conduct.opposed().is_some();
+        let was_opposed = self.differences.opposed().is_some();
         for event in self.comparison.events(ledger, service.quorums.0) {
-            self.conduct.observe(event);
+            self.differences.observe(event);
             if let Event::Outvoted(call) = event
                 && service.call(call).is_write
-                && self.conduct.has_inherited(call)
+                && self.differences.has_inherited(call)
                 && !self.is_out()
             {
                 service.repairs(self.number, GIVEN_UP);
@@ -278,7 +278,7 @@ impl Replica {
                 self.stop_app(service);
             }
         }
-        if !was_opposed && self.conduct.opposed().is_some() {
+        if !was_opposed && self.differences.opposed().is_some() {
             service.repairs(self.number, OPPOSED);
         }
     }
@@ -315,7 +315,7 @@ impl Replica {
 
     fn rebuild(&mut self, service: &mut Service) {
         self.owed = if self.is_muted && service.plan.state == State::Directory {
-            self.conduct.owed()
+            self.differences.owed()
         } else {
             u64::MAX
         };
@@ -339,7 +339,7 @@ impl Replica {
         );
         let response = (call.page).and_then(|it| self.data.execute(it, ordinal, toss));
         if !is_replay {
-            if self.conduct.has_inherited(ordinal) {
+            if self.differences.has_inherited(ordinal) {
                 service.values.caught_up(self.number, &self.data);
             }
             self.given.insert(ordinal, response);
@@ -349,7 +349,7 @@ impl Replica {
             return;
         }
         if has_readers && !call.is_write {
-            return self.conduct.observe(Event::Missed(ordinal));
+            return self.differences.observe(Event::Missed(ordinal));
         }
         let expected = if ordinal <= self.certified {
             call.certified
@@ -371,9 +371,9 @@ impl Replica {
             service
                 .events
                 .extend(is_write.then_some((self.number, TOLERATED)));
-            return self.conduct.observe(Event::Outvoted(ordinal));
+            return self.differences.observe(Event::Outvoted(ordinal));
         }
-        self.conduct.observe(Event::Missed(ordinal));
+        self.differences.observe(Event::Missed(ordinal));
         if is_write {
             service.repairs(self.number, MUTED);
             self.discard_uncertified();

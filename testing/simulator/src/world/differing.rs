@@ -250,12 +250,13 @@ impl World {
             .filter(|it| it.is_undisturbed() && it.repairs_by_itself())?
             .replicas;
         let holders = |of: usize| all.iter().filter(move |it| it.data() == all[of].data());
-        let is_vouched =
-            |of: usize| holders(of).filter(|it| it.conduct().vouches()).count() > self.plan.faulty;
+        let is_vouched = |of: usize| {
+            holders(of).filter(|it| it.differences().vouches()).count() > self.plan.faulty
+        };
         let best = (0..all.len()).max_by_key(|it| holders(*it).count());
         let most = holders(best.filter(|it| is_vouched(*it))?).count();
         (0..all.len())
-            .find(|it| all[*it].conduct().opposed().is_some() && holders(*it).count() < most)
+            .find(|it| all[*it].differences().opposed().is_some() && holders(*it).count() < most)
     }
 
     fn watch_pages(&mut self) -> Result<(), Violation> {

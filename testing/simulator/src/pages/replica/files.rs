@@ -44,7 +44,7 @@ impl Replica {
             App::Halted(_) => Condition::Differs,
             _ => Condition::Starting,
         };
-        (view.seat, view.opposed) = (Some(service.seat(self.number)), self.conduct.opposed());
+        (view.seat, view.opposed) = (Some(service.seat(self.number)), self.differences.opposed());
         (view.needs_vouchers, view.agreed) = (true, self.holdings.newest_agreed());
         (view.can_request, view.time) = (true, time);
         let own = self.member.report(&view);
@@ -56,7 +56,7 @@ impl Replica {
 
     /// Whether it seeks a repair, and a call has followed its last restart point.
     pub fn awaits_point(&self) -> bool {
-        self.conduct.opposed().is_some()
+        self.differences.opposed().is_some()
             && self.finder.last_app_call() > self.finder.last_point().ordinal()
     }
 
@@ -77,7 +77,7 @@ impl Replica {
         (self.passed, self.app) = (self.last_point.ordinal(), App::Runs);
         self.finder = PointFinder::new(service.order.schedule);
         self.finder.count_from(self.last_point);
-        self.conduct.observe(Event::Rebuilt(start));
+        self.differences.observe(Event::Rebuilt(start));
     }
 
     /// Takes a snapshot if a restart point lies before the `next` call. Returns whether one does.
@@ -96,7 +96,7 @@ impl Replica {
             let digest = self.data.digest(place.ordinal);
             service.contents.insert(digest, self.data.clone());
             self.store(service, place, digest);
-            self.conduct.observe(Event::Captured(place, digest));
+            self.differences.observe(Event::Captured(place, digest));
             self.count_holders(service);
             self.app = App::Chooses(self.now, false);
         }
@@ -106,7 +106,10 @@ impl Replica {
     /// Rule 91. Returns whether the app may go on.
     pub(super) fn choose(&mut self, service: &mut Service, since: u64) -> bool {
         let seat = (service.seat(self.number), &self.peers()[..]);
-        let is_idle = match self.conduct.choose(&self.holdings, seat, self.now - since) {
+        let is_idle = match self
+            .differences
+            .choose(&self.holdings, seat, self.now - since)
+        {
             Choice::Take(snapshot, _) if self.fetch(service, snapshot) => {
                 let event = if self.holdings.is_certified(snapshot) {
                     CERTIFIED_FILES
@@ -132,12 +135,12 @@ impl Replica {
     /// Rule 90: counts the reports, and records what follows from them.
     pub(super) fn count_holders(&mut self, service: &mut Service) {
         self.count(service);
-        self.conduct.review(&self.holdings);
+        self.differences.review(&self.holdings);
         for Snapshot { holding, data } in &mut self.snapshots {
             let was_vouched = holding.is_vouched;
             holding.is_certified |= self.holdings.is_certified(holding.digest);
             holding.is_vouched |=
-                holding.is_certified || self.conduct.vouched() == Some(holding.digest);
+                holding.is_certified || self.differences.vouched() == Some(holding.digest);
             service.witness(holding);
             if holding.is_vouched && !was_vouched {
                 service.note(

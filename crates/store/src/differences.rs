@@ -1,4 +1,4 @@
-//! Holds the replica's [`Conduct`], and what the other members claim about theirs.
+//! Holds the replica's [`Differences`], and what the other members claim about theirs.
 //!
 //! The driver tells it how responses compare, the state transfer exchanges the claims, and the
 //! executor performs the repairs.
@@ -10,7 +10,7 @@ use std::time::Duration;
 use byzantine_base::runtime::tasks::lock;
 use byzantine_proof::{Digest, Membership, ReplicaId};
 use byzantine_recovery::RestartPlace;
-use byzantine_recovery::differences::{Choice, Claim, Conduct, Event, Holdings, voters};
+use byzantine_recovery::differences::{Choice, Claim, Differences, Event, Holdings, voters};
 use byzantine_recovery::directory::Seat;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -18,9 +18,9 @@ use tokio::time::Instant;
 /// How long a claim counts, since its sender may have stopped.
 const LIFETIME: Duration = Duration::from_secs(5);
 
-/// The [`Conduct`] of one app version, shared by the driver, the state transfer and the executor.
-pub struct SharedConduct {
-    conduct: Mutex<Conduct>,
+/// The [`Differences`] of one app version, shared by the driver, the state transfer and the executor.
+pub struct SharedDifferences {
+    differences: Mutex<Differences>,
     state: Mutex<State>,
     began: Instant,
     /// Changes when the executor waits for the state transfer.
@@ -39,10 +39,10 @@ struct State {
     continued: Option<Digest>,
 }
 
-impl Default for SharedConduct {
+impl Default for SharedDifferences {
     fn default() -> Self {
         Self {
-            conduct: Mutex::default(),
+            differences: Mutex::default(),
             state: Mutex::default(),
             began: Instant::now(),
             news: watch::Sender::default(),
@@ -57,7 +57,7 @@ impl State {
     }
 }
 
-impl SharedConduct {
+impl SharedDifferences {
     /// A configuration with rules 89 to 93 begins, while the ledger ends with this call.
     pub fn begin(&self, members: &Membership, replica: ReplicaId, last_call: u64) {
         let seat = Some((seat(members, replica), members.order_quorum()));
@@ -76,19 +76,19 @@ impl SharedConduct {
         lock(&self.state).seat.is_some()
     }
 
-    /// Locks the replica's [`Conduct`] until the guard is dropped.
-    pub fn conduct(&self) -> MutexGuard<'_, Conduct> {
-        lock(&self.conduct)
+    /// Locks the replica's [`Differences`] until the guard is dropped.
+    pub fn lock(&self) -> MutexGuard<'_, Differences> {
+        lock(&self.differences)
     }
 
-    /// Passes `event` to the replica's [`Conduct`].
+    /// Passes `event` to the replica's [`Differences`].
     pub fn tell(&self, event: Event) {
-        self.conduct().observe(event);
+        self.lock().observe(event);
     }
 
     /// The last call at which f+1 members have differed from an app that waits for its repair.
     pub fn opposed(&self) -> Option<u64> {
-        self.is_active().then(|| self.conduct().opposed())?
+        self.is_active().then(|| self.lock().opposed())?
     }
 
     /// Records the latest claim of `member`, and reports a member that stops voting as absent.
@@ -119,9 +119,9 @@ impl SharedConduct {
         (state.seat).is_some_and(|(_, quorum)| voters(&state.peers()) >= quorum)
     }
 
-    /// Replaces the known holdings of snapshots, and lets the [`Conduct`] review the new ones.
+    /// Replaces the known holdings of snapshots, and lets the [`Differences`] review the new ones.
     pub fn set_holdings(&self, holdings: Holdings) {
-        self.conduct().review(&holdings);
+        self.lock().review(&holdings);
         lock(&self.state).holdings = holdings;
     }
 
@@ -146,7 +146,7 @@ impl SharedConduct {
         let mut state = lock(&self.state);
         let choice = state.seat.map_or(Choice::Keep, |(seat, _)| {
             let peers = (seat, &state.peers()[..]);
-            (self.conduct()).choose(&state.holdings, peers, milliseconds(waited))
+            (self.lock()).choose(&state.holdings, peers, milliseconds(waited))
         });
         let chosen = match choice {
             Choice::Take(digest, _) => Some(digest),
@@ -178,13 +178,13 @@ impl SharedConduct {
     /// Rule 93: whether the claim that is sent now asks for a turn.
     pub fn ask_for_turn(&self, votes: bool) -> bool {
         let now = milliseconds(self.began.elapsed());
-        self.conduct().ask_for_turn(votes, now)
+        self.lock().ask_for_turn(votes, now)
     }
 
     /// Rule 93: whether the app must be given up now, at this estimate of the agreed time.
     pub fn take_turn(&self, time: u64) -> bool {
         let (state, now) = (lock(&self.state), milliseconds(self.began.elapsed()));
-        let take = |(seat, _)| self.conduct().take_turn((seat, &state.peers()), now, time);
+        let take = |(seat, _)| self.lock().take_turn((seat, &state.peers()), now, time);
         state.seat.is_some_and(take)
     }
 }

@@ -70,7 +70,7 @@ pub enum CheckStep {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub(super) struct Custody {
+pub(super) struct KeptFiles {
     is_strict: bool,
     phase: Phase,
     /// Whether the replay is known to give the kept files once its app has stopped.
@@ -122,7 +122,7 @@ impl Permit {
     }
 }
 
-impl Custody {
+impl KeptFiles {
     pub(super) fn new(is_strict: bool) -> Self {
         Self {
             is_strict,
@@ -230,21 +230,21 @@ impl Custody {
 impl Member {
     /// Rule 84: after [`Event::Stopped`], the steps that lead to the permission to replace the files.
     pub fn before_replacing(&mut self, held: Held, view: &View) -> CopyStep {
-        let custody = &mut self.custody;
-        let Some(last) = custody.at_stake(held, view).filter(|it| *it > 0) else {
-            return custody.secure();
+        let kept_files = &mut self.kept_files;
+        let Some(last) = kept_files.at_stake(held, view).filter(|it| *it > 0) else {
+            return kept_files.secure();
         };
-        match custody.phase {
-            Phase::Secured => custody.secure(),
-            Phase::Verified(snapshot) if snapshot >= Some(last) => custody.secure(),
+        match kept_files.phase {
+            Phase::Secured => kept_files.secure(),
+            Phase::Verified(snapshot) if snapshot >= Some(last) => kept_files.secure(),
             Phase::Stopped if view.skips.restarted >= last => CopyStep::Verify,
             Phase::Uncopied(since, false) => {
                 let serving = view.count(|it| it.app == Condition::Serving);
                 let is_served = view.seat.is_some_and(|it| serving >= it.weak_quorum);
-                if !custody.is_strict || (is_served && since >= STALE_MS) {
-                    return custody.secure();
+                if !kept_files.is_strict || (is_served && since >= STALE_MS) {
+                    return kept_files.secure();
                 }
-                custody.phase = Phase::Uncopied(since, true);
+                kept_files.phase = Phase::Uncopied(since, true);
                 CopyStep::Wait
             }
             _ => CopyStep::Keep,
@@ -253,40 +253,40 @@ impl Member {
 
     /// Rule 86: the call after which the app gets no other until [`Self::after_replaying`] allows it.
     pub fn compare_after(&self, kept: Option<KeptCopy>) -> Option<u64> {
-        let after = match self.custody.phase {
+        let after = match self.kept_files.phase {
             Phase::Replaying(after) => after,
             Phase::Postponed(read, _) => return Some(read),
             _ => return None,
         };
         let is_comparable = |it: &KeptCopy| it.is_exact && !it.is_outvoted && it.finished > after;
-        let is_due = self.is_crash_safe && !self.custody.is_excused;
+        let is_due = self.is_crash_safe && !self.kept_files.is_excused;
         Some(kept.filter(|it| is_due && is_comparable(it))?.finished)
     }
 
     /// Rule 86: the steps after the call that [`Self::compare_after`] names.
     pub fn after_replaying(&mut self, view: &View) -> CheckStep {
-        let custody = &mut self.custody;
-        match custody.phase {
+        let kept_files = &mut self.kept_files;
+        match kept_files.phase {
             Phase::Replaying(_) => {
-                custody.phase = Phase::Comparing(view.kept.and_then(|it| it.open_read));
+                kept_files.phase = Phase::Comparing(view.kept.and_then(|it| it.open_read));
                 CheckStep::Compare
             }
             Phase::Postponed(read, false) => {
-                custody.phase = Phase::Postponed(read, true);
+                kept_files.phase = Phase::Postponed(read, true);
                 CheckStep::Continue
             }
             Phase::Postponed(..) => {
-                custody.phase = Phase::Comparing(None);
+                kept_files.phase = Phase::Comparing(None);
                 CheckStep::Compare
             }
-            Phase::Differing(since) => match custody.is_contradicted(view, since) {
+            Phase::Differing(since) => match kept_files.is_contradicted(view, since) {
                 None => CheckStep::Wait,
                 Some(true) => {
-                    custody.phase = Phase::Stopping(None);
+                    kept_files.phase = Phase::Stopping(None);
                     CheckStep::StopAndCompare
                 }
                 Some(false) => {
-                    custody.phase = Phase::Passed(Finding::OtherFiles);
+                    kept_files.phase = Phase::Passed(Finding::OtherFiles);
                     // A running app's files usually differ from those of one that has shut down.
                     if view.kept.is_some_and(|it| it.is_terminated) {
                         CheckStep::Continue
@@ -296,7 +296,7 @@ impl Member {
                 }
             },
             Phase::Stopping(Some(true)) => {
-                custody.is_excused = true;
+                kept_files.is_excused = true;
                 CheckStep::Rebuild
             }
             Phase::Stopping(_) => CheckStep::Hold,
@@ -309,7 +309,7 @@ impl Member {
     ///
     /// `has_differed` says that `replay: Report` has accepted another response.
     pub fn serve(&mut self, kept: Option<u64>, certified: Option<u64>, has_differed: bool) -> bool {
-        let finding = match self.custody.phase {
+        let finding = match self.kept_files.phase {
             Phase::Replaying(_) | Phase::Passed(_) | Phase::Serving(_) if has_differed => {
                 Finding::OtherResponse
             }
@@ -318,12 +318,12 @@ impl Member {
             Phase::Passed(finding) | Phase::Serving(finding) => finding,
             _ => return false,
         };
-        self.custody.phase = Phase::Serving(finding);
+        self.kept_files.phase = Phase::Serving(finding);
         kept.is_some() && (finding == Finding::Confirmed || certified >= kept)
     }
 
     /// Rule 86: whether the app must return to the certified snapshot if its own one differs.
     pub const fn has_other_files(&self) -> bool {
-        self.custody.has_other_files()
+        self.kept_files.has_other_files()
     }
 }

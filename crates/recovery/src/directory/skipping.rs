@@ -8,7 +8,7 @@ const AGREEMENT_MS: u64 = 30_000;
 
 /// How an app gets past a restart point.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Passage {
+pub enum PointStep {
     /// It is stopped, and started again after a snapshot.
     Restart,
     /// The point is skipped, and the running app continues.
@@ -20,19 +20,19 @@ pub enum Passage {
 impl View {
     /// The way past a point after so many milliseconds. `None` while a member that has given up does
     /// not know the others' way; it executes nothing behind the point until then.
-    pub fn passage(&self, point: u64, waited: u64) -> Option<Passage> {
+    pub fn step_at(&self, point: u64, waited: u64) -> Option<PointStep> {
         if self.asks(|it| it.is_agreed(point, self.skips.supports)) {
-            Some(Passage::Skipped)
+            Some(PointStep::Skipped)
         } else if self.skips.supports != Some(point) || waited > AGREEMENT_MS {
-            Some(Passage::Restart)
+            Some(PointStep::Restart)
         } else {
-            (self.skips.restarted >= point).then_some(Passage::Restore)
+            (self.skips.restarted >= point).then_some(PointStep::Restore)
         }
     }
 
     /// Whether the others may have counted this member's support while its app stopped at a point.
     pub fn is_bound_to_skip(&self, point: u64) -> bool {
-        self.skips.supports == Some(point) && self.passage(point, 0) == Some(Passage::Skipped)
+        self.skips.supports == Some(point) && self.step_at(point, 0) == Some(PointStep::Skipped)
     }
 
     /// Whether the app may start at a point. A member that has supported skipping it must wait until

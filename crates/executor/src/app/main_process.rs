@@ -20,9 +20,9 @@ use super::control::{APP_ENDED, APP_SIGNALED, Ending, LONGEST_REPLY, termination
 /// How long the launcher may take to reply after the grace period.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The custody of one replica's `Directory` app.
+/// The main process of one replica's `Directory` app.
 #[derive(Debug)]
-pub struct Custody {
+pub struct MainProcess {
     /// Open from the moment that the app is up until it is to stop.
     pub gate: Gate,
     data: PathBuf,
@@ -34,8 +34,8 @@ pub struct Custody {
     connection: Mutex<Option<Arc<UnixStream>>>,
 }
 
-impl Custody {
-    /// The custody for a `Directory` app, with the gate closed, or `None` for any other app.
+impl MainProcess {
+    /// The main for a `Directory` app, with the gate closed, or `None` for any other app.
     pub fn of(config: &Config) -> Option<Arc<Self>> {
         let directory = config.directory.as_ref()?;
         Some(Arc::new(Self {
