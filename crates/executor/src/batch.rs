@@ -59,7 +59,7 @@ impl Executor {
             let (first, rest) = (outcomes.len(), &execution.items[outcomes.len()..]);
             let is_for_reader = self.app.is_for_reader(item);
             if !is_for_reader {
-                self.rebuilder.before_write().await;
+                self.lifecycle.before_write().await;
             }
             let together = self.app.concurrent(rest);
             let has_results = self.tentative.as_ref().is_some_and(Tentative::has_results);
@@ -115,7 +115,7 @@ impl Executor {
         // Rule 91: a response from before the restart becomes a vote too.
         let mut items = execution.items[..outcomes.len()].iter().rev();
         if let Some(call) = items.find_map(ordinal) {
-            self.rebuilder.differences().tell(Event::Voted(call));
+            self.lifecycle.differences().tell(Event::Voted(call));
         }
         outcomes
     }
@@ -129,10 +129,10 @@ impl Executor {
         prepared: &mut Prepared,
     ) -> (Vec<Outcome>, Option<Attempt>) {
         let number = |position: usize| ordinal(&execution.items[position]).unwrap_or_default();
-        let Some(instance) = self.rebuilder.bring_to(&mut self.app, number(first)).await else {
+        let Some(instance) = self.lifecycle.bring_to(&mut self.app, number(first)).await else {
             return (vec![None], None);
         };
-        let last = self.rebuilder.last_unnoted_call(&self.app);
+        let last = self.lifecycle.last_unnoted_call(&self.app);
         let (disk, mut measured) = (&self.disk, Instant::now());
         let goes_on = |ordinal| {
             let is_due = measured.elapsed() >= disk.call_interval();
@@ -176,7 +176,7 @@ impl Executor {
         let base = match responder.admit(place, &item.request) {
             Ok(base) => base,
             Err(answer) => {
-                self.rebuilder.skip(ordinal);
+                self.lifecycle.skip(ordinal);
                 return Some(*answer);
             }
         };
@@ -185,7 +185,7 @@ impl Executor {
             let (instance, held) = if let Some((instance, result)) = made.take() {
                 (instance, Some(result))
             } else {
-                let instance = self.rebuilder.bring_to(&mut self.app, ordinal).await?;
+                let instance = self.lifecycle.bring_to(&mut self.app, ordinal).await?;
                 let tentative = self.tentative.as_mut();
                 let held = tentative.and_then(|it| it.take(&instance, ordinal, &self.blobs));
                 (instance, held)
@@ -195,7 +195,7 @@ impl Executor {
                 item,
                 ordinal,
             };
-            let health = self.rebuilder.health();
+            let health = self.lifecycle.health();
             let result = if let Some(result) = held {
                 result
             } else {
@@ -211,18 +211,18 @@ impl Executor {
             // second attempt tells a handler that throws from a connection that was closing.
             let repeatable = !self.app.kind().is_replayed() && attempts == 0;
             if repeatable && self.may_be_accident(&result) {
-                self.rebuilder.forget_state();
+                self.lifecycle.forget_state();
                 attempts += 1;
                 continue;
             }
-            let result = self.rebuilder.unless_unfinished(&self.app, result).await;
+            let result = self.lifecycle.unless_unfinished(&self.app, result).await;
             let counts = !result.as_ref().is_err_and(CallFailure::is_blameless);
             match self.conclude(item, &base, instance, ordinal, result).await {
                 Some(outcome) => return outcome,
-                None => attempts += usize::from(counts && self.rebuilder.is_in_doubt()),
+                None => attempts += usize::from(counts && self.lifecycle.is_in_doubt()),
             }
         }
-        self.rebuilder.abandon(ordinal);
+        self.lifecycle.abandon(ordinal);
         None
     }
 
@@ -251,23 +251,23 @@ impl Executor {
         match self.app.answer(item, base, ordinal, result) {
             Ok(answer) => {
                 if self.app.kind() == StateKind::Durable && is_write(item) && is_failure(&answer) {
-                    self.rebuilder.note_failed_write(ordinal);
+                    self.lifecycle.note_failed_write(ordinal);
                 }
-                self.rebuilder.set_applied(instance, ordinal);
+                self.lifecycle.set_applied(instance, ordinal);
                 Some(Some(answer))
             }
             Err(failure) => {
                 tracing::warn!(ordinal, %failure, "a call to the app failed");
                 if failure.is_lost_answer() || matches!(failure, CallFailure::Unstored(_)) {
-                    self.rebuilder.set_applied(instance, ordinal);
+                    self.lifecycle.set_applied(instance, ordinal);
                     return Some(None);
                 }
                 if matches!(failure, CallFailure::Late) {
-                    self.rebuilder.note_late_call();
+                    self.lifecycle.note_late_call();
                     return Some(None);
                 }
                 let safe = is_safe(&item.request.method);
-                self.rebuilder
+                self.lifecycle
                     .call_failed(&mut self.app, instance, ordinal, safe, &failure)
                     .await;
                 let is_lost = match failure {
@@ -289,7 +289,7 @@ impl Executor {
         items: &[ExecutionItem],
     ) -> Vec<Outcome> {
         let first = items.iter().find_map(ordinal).unwrap_or_default();
-        let Some(instance) = self.rebuilder.bring_to(&mut self.app, first).await else {
+        let Some(instance) = self.lifecycle.bring_to(&mut self.app, first).await else {
             return vec![None; items.len()];
         };
         let occasion = Occasion::of(execution, &*self.history);
@@ -306,7 +306,7 @@ impl Executor {
                 .responder
                 .admit(item.place, &item.request);
             let concluded = match (result, base) {
-                (Some(result), Ok(base)) if self.rebuilder.applied().is_some() => {
+                (Some(result), Ok(base)) if self.lifecycle.applied().is_some() => {
                     self.conclude(item, &base, instance.clone(), number, result)
                         .await
                 }

@@ -4,7 +4,7 @@
 //! because the response was lost in a crash or came too late, is reported as lost and never
 //! guessed. The other replicas settle it, and an app whose state is in doubt is rebuilt first.
 //!
-//! `Caller` talks to the app, `Rebuilder` tracks the app's state and rebuilds it with the help of
+//! `Caller` talks to the app, `Lifecycle` tracks the app's state and rebuilds it with the help of
 //! `Replayer`, and `SnapshotSchedule` takes snapshots. Each of them uses only those listed before
 //! it.
 
@@ -21,11 +21,10 @@ mod contents;
 pub mod determinism;
 mod doctor;
 mod history_notice;
+mod lifecycle;
 mod outcome_log;
 mod readers;
-mod rebuild;
 mod replay;
-mod restart_points;
 mod snapshots;
 mod switch;
 pub mod switch_role;
@@ -77,16 +76,16 @@ use byzantine_submission::{AppHealth, ExecutorPort, History};
 use determinism::Inputs;
 pub use doctor::{SoloApp, SoloFailure, SoloOutcall, SoloResponse};
 use history_notice::HistoryNotice;
+use lifecycle::Lifecycle;
+pub use lifecycle::backoff::RebuildBackoff;
+use lifecycle::data_marks::{DataMarks, EarlyMark};
+use lifecycle::idle_record::IdleRecord;
+use lifecycle::outvoted::Doubts;
+pub use lifecycle::restart_points::{Placement, RestartPoints};
+pub use lifecycle::served_record::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
 use outcome_log::OutcomeLog;
 pub use readers::ReaderParts;
-use rebuild::Rebuilder;
-pub use rebuild::backoff::RebuildBackoff;
-use rebuild::data_marks::{DataMarks, EarlyMark};
-use rebuild::idle_record::IdleRecord;
-use rebuild::outvoted::Doubts;
-pub use rebuild::served_record::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
 use replay::{Replayer, Voids};
-pub use restart_points::{Placement, RestartPoints};
 use snapshots::SnapshotSchedule;
 pub use switch::{Switching, has_own_keys};
 pub use tentative::Tentative;
@@ -148,7 +147,7 @@ pub struct Executor {
     port: ExecutorPort,
     unordered_reads: ReadQueue,
     app: Caller,
-    rebuilder: Rebuilder,
+    lifecycle: Lifecycle,
     early_mark: EarlyMark,
     snapshots: SnapshotSchedule,
     history: Arc<dyn History>,
@@ -203,7 +202,7 @@ impl Executor {
             unordered_reads: ReadQueue::default(),
             app,
             early_mark: marks.early_mark(),
-            rebuilder: Rebuilder::new(kind, health, replayer, snapshots, idle, (marks, doubts)),
+            lifecycle: Lifecycle::new(kind, health, replayer, snapshots, idle, (marks, doubts)),
             snapshots: SnapshotSchedule::new(
                 parts.snapshots,
                 Arc::clone(&parts.room),
@@ -232,7 +231,7 @@ impl Executor {
     /// with the first new batch.
     #[must_use]
     pub fn starting_after(mut self, last: Sequence) -> Self {
-        self.rebuilder.set_executing(last);
+        self.lifecycle.set_executing(last);
         self.snapshots.start_after(last);
         self
     }
@@ -240,8 +239,8 @@ impl Executor {
     /// Names the last call in the ledger, by which the progress of the first replay is measured.
     #[must_use]
     pub fn with_last_call(mut self, due: u64) -> Self {
-        self.rebuilder.set_due(due);
-        self.rebuilder.recall_outvoted(due);
+        self.lifecycle.set_due(due);
+        self.lifecycle.recall_outvoted(due);
         self.history_notice.note(due);
         self
     }
@@ -251,7 +250,7 @@ impl Executor {
     pub fn with_restart_points(mut self, points: Option<(RestartPoints, ServingRecord)>) -> Self {
         if let Some((points, record)) = points {
             *self.app.serving() = record;
-            self.rebuilder.set_restart_points(points);
+            self.lifecycle.set_restart_points(points);
         }
         self
     }
@@ -276,7 +275,7 @@ impl Executor {
     /// would vote to void.
     #[must_use]
     pub fn voiding(mut self, chain: watch::Receiver<Chain>, view: watch::Sender<VoidView>) -> Self {
-        self.rebuilder.follow_votes(Voids::new(chain, view));
+        self.lifecycle.follow_votes(Voids::new(chain, view));
         self
     }
 
@@ -284,7 +283,7 @@ impl Executor {
     #[must_use]
     pub fn checking_replays(mut self, mode: Option<ReplayCheck>) -> Self {
         if let Some(mode) = mode {
-            self.rebuilder.set_replay_check(mode);
+            self.lifecycle.set_replay_check(mode);
         }
         self
     }
@@ -302,7 +301,7 @@ impl Executor {
     /// Only reports it if a replayed POST to one of these paths gives another response.
     #[must_use]
     pub fn reading_at(mut self, paths: byzantine_config::ReadPaths) -> Self {
-        self.rebuilder.set_read_paths(paths);
+        self.lifecycle.set_read_paths(paths);
         self
     }
 
@@ -362,8 +361,8 @@ impl Executor {
 
     /// Executes batches until the driver stops, beginning with `first` if there is one.
     async fn serve(&mut self, first: Option<Execution>, log: &mut OutcomeLog) -> io::Result<()> {
-        if self.rebuilder.applied().is_none() {
-            self.rebuilder.bring_up_to_date(&mut self.app).await;
+        if self.lifecycle.applied().is_none() {
+            self.lifecycle.bring_up_to_date(&mut self.app).await;
         }
         if let Some(execution) = first
             && !self.take(execution, log).await?
@@ -376,12 +375,12 @@ impl Executor {
         loop {
             let is_idle = self.port.executions.is_empty();
             if is_idle {
-                self.rebuilder.catch_up(&mut self.app).await;
+                self.lifecycle.catch_up(&mut self.app).await;
                 self.tend_readers().await;
             }
             self.serve_unordered_reads().await;
             if is_idle {
-                self.rebuilder.begin_idle(&self.app)?;
+                self.lifecycle.begin_idle(&self.app)?;
             }
             tokio::select! {
                 Some(()) = self.unordered_reads.arrival() => {}
@@ -396,14 +395,14 @@ impl Executor {
                     self.execute_tentatively(offer).await;
                 }
                 Ok(()) = self.port.diverged.changed() => {
-                    self.rebuilder.end_idle()?;
+                    self.lifecycle.end_idle()?;
                     self.note_divergence().await;
                 }
                 Some(()) = async { roles.as_mut()?.changed().await; Some(()) } => checks.reset_immediately(),
                 _ = checks.tick() => if !self.is_resting() {
-                    self.rebuilder.check_app(&mut self.app).await;
-                    self.rebuilder.publish_void_view(&self.app).await;
-                    self.snapshots.while_idle(&mut self.rebuilder, &mut self.app).await;
+                    self.lifecycle.check_app(&mut self.app).await;
+                    self.lifecycle.publish_void_view(&self.app).await;
+                    self.snapshots.while_idle(&mut self.lifecycle, &mut self.app).await;
                     self.hand_over_if_asked().await;
                 }
             }
@@ -413,33 +412,33 @@ impl Executor {
     /// Runs a batch and reports it; false when the driver has stopped. What was recorded before a
     /// restart is not reported again: it is replayed if the app's state lacks it.
     async fn take(&mut self, execution: Execution, log: &mut OutcomeLog) -> io::Result<bool> {
-        self.rebuilder.end_idle()?;
+        self.lifecycle.end_idle()?;
         if self.passes_over(&execution).await {
             return Ok(true);
         }
         let sequence = execution.sequence;
-        self.rebuilder.review_differences(&mut self.app).await;
-        self.rebuilder.count_votes(&mut self.app, &execution).await;
+        self.lifecycle.review_differences(&mut self.app).await;
+        self.lifecycle.count_votes(&mut self.app, &execution).await;
         self.snapshots
-            .before(&execution, &mut self.rebuilder, &mut self.app)
+            .before(&execution, &mut self.lifecycle, &mut self.app)
             .await;
-        self.rebuilder.set_executing(sequence);
-        self.rebuilder.observe(&execution);
+        self.lifecycle.set_executing(sequence);
+        self.lifecycle.observe(&execution);
         let last_call = execution.items.iter().rev().find_map(ordinal);
         let mut outcomes = None;
         if let Some(recorded) = &execution.recorded {
-            let inherited = self.rebuilder.inherited_writes(&execution);
-            self.rebuilder.note_inherited(sequence, inherited, recorded);
+            let inherited = self.lifecycle.inherited_writes(&execution);
+            self.lifecycle.note_inherited(sequence, inherited, recorded);
         } else {
-            self.rebuilder.end_startup();
+            self.lifecycle.end_startup();
             let first_call = execution.items.iter().find_map(ordinal);
             let live = first_call.filter(|_| !self.history.was_fetched(sequence));
-            let was_usable = !self.rebuilder.is_halted();
+            let was_usable = !self.lifecycle.is_halted();
             if let Some(call) = live.filter(|_| !execution.abstains) {
-                self.rebuilder.differences().tell(Event::Live(call));
+                self.lifecycle.differences().tell(Event::Live(call));
             }
-            let inherited = self.rebuilder.inherited_writes(&execution);
-            let given = if self.rebuilder.leaves_to_replay(&execution) {
+            let inherited = self.lifecycle.inherited_writes(&execution);
+            let given = if self.lifecycle.leaves_to_replay(&execution) {
                 vec![None; execution.items.len()]
             } else {
                 self.set_live(live.and(Some(&execution)));
@@ -447,19 +446,19 @@ impl Executor {
                 self.set_live(None);
                 given
             };
-            self.rebuilder.note_inherited(sequence, inherited, &given);
+            self.lifecycle.note_inherited(sequence, inherited, &given);
             // The app may have given responses before it failed in this batch.
             let has_responded = given.iter().any(Option::is_some);
             outcomes = Some(given);
             if let Some(call) = live
                 .and(last_call)
-                .filter(|_| has_responded && (was_usable || !self.rebuilder.is_halted()))
+                .filter(|_| has_responded && (was_usable || !self.lifecycle.is_halted()))
             {
-                self.rebuilder.differences().tell(Event::Voted(call));
+                self.lifecycle.differences().tell(Event::Voted(call));
             }
         }
         if let Some(ordinal) = last_call {
-            self.rebuilder.set_due(ordinal);
+            self.lifecycle.set_due(ordinal);
             self.history_notice.note(ordinal);
         }
         match outcomes {
@@ -472,7 +471,7 @@ impl Executor {
     async fn note_divergence(&mut self) {
         let diverged = *self.port.diverged.borrow_and_update();
         if let Some(sequence) = diverged {
-            self.rebuilder.diverged(&mut self.app, sequence).await;
+            self.lifecycle.diverged(&mut self.app, sequence).await;
         }
     }
 }

@@ -16,7 +16,7 @@ use super::app::caller::Caller;
 use super::app::instance::{Callee, Instance};
 use super::app::snapshot_io::BulkFailure;
 use super::app::stamp::ordinal;
-use super::rebuild::Rebuilder;
+use super::lifecycle::Lifecycle;
 
 /// The checkpoint intervals between two snapshots. A snapshot costs much more than a journal
 /// compaction, and replaying a few intervals is cheap.
@@ -59,7 +59,7 @@ impl SnapshotSchedule {
     pub(super) async fn before(
         &mut self,
         execution: &Execution,
-        rebuilder: &mut Rebuilder,
+        lifecycle: &mut Lifecycle,
         app: &mut Caller,
     ) {
         let Some(first) = execution.items.iter().find_map(ordinal) else {
@@ -71,21 +71,21 @@ impl SnapshotSchedule {
         }
         let due = snapshot_due(last, execution.sequence, self.interval);
         if let Some(sequence) = due.filter(|it| !self.snapshots.is_verified_at(*it)) {
-            self.take(sequence, first, rebuilder, app).await;
+            self.take(sequence, first, lifecycle, app).await;
         }
     }
 
     /// Takes a snapshot while the disk is nearly full, so that all earlier bodies can be pruned.
     /// Nothing new is ordered then, so all replicas stop at the same state.
-    pub(super) async fn while_idle(&self, rebuilder: &mut Rebuilder, app: &mut Caller) {
+    pub(super) async fn while_idle(&self, lifecycle: &mut Lifecycle, app: &mut Caller) {
         // The snapshot stands for the last batch, so the app must lack none of its calls.
-        let Some((_, applied)) = rebuilder.up_to_date(app) else {
+        let Some((_, applied)) = lifecycle.up_to_date(app) else {
             return;
         };
         let last = self.last_called;
         let covered = self.snapshots.newest().is_some_and(|newest| newest >= last);
         if !self.disk.is_enough() && app.snapshot_path().is_some() && !covered {
-            self.take(last, applied + 1, rebuilder, app).await;
+            self.take(last, applied + 1, lifecycle, app).await;
         }
     }
 
@@ -93,13 +93,13 @@ impl SnapshotSchedule {
         &self,
         sequence: Sequence,
         next: u64,
-        rebuilder: &mut Rebuilder,
+        lifecycle: &mut Lifecycle,
         app: &mut Caller,
     ) {
-        let Some(instance) = rebuilder.bring_to(app, next).await else {
+        let Some(instance) = lifecycle.bring_to(app, next).await else {
             return;
         };
-        let Some(applied) = rebuilder.applied().filter(|applied| applied + 1 == next) else {
+        let Some(applied) = lifecycle.applied().filter(|applied| applied + 1 == next) else {
             return;
         };
         // `bring_to` may have fetched this snapshot from a peer.

@@ -119,17 +119,17 @@ impl Executor {
             let role = roles.current();
             self.align_keys(&roles);
             if let Some(call) = roles.converted_after() {
-                self.rebuilder.convert_after(call);
+                self.lifecycle.convert_after(call);
             }
             if role.executes() {
                 self.assume_service(&roles).await;
                 tokio::select! {
                     served = self.serve(first.take(), log) => return served,
-                    () = roles.clone().until(|it| !it.executes()) => self.rebuilder.forget_state(),
+                    () = roles.clone().until(|it| !it.executes()) => self.lifecycle.forget_state(),
                 }
-                self.rebuilder.end_idle()?;
+                self.lifecycle.end_idle()?;
             } else {
-                self.rebuilder.end_idle()?;
+                self.lifecycle.end_idle()?;
                 if !self.stand_aside(&role, &mut first).await {
                     return Ok(());
                 }
@@ -150,17 +150,17 @@ impl Executor {
         }
         let version = by_snapshot.then(|| roles.label());
         if self.app.inputs().use_keys_of(version) {
-            self.rebuilder.distrust_running_instance();
+            self.lifecycle.distrust_running_instance();
         }
     }
 
     /// Rule 48: keeps the app as it is only if it holds the snapshot that the service resumed with.
     async fn assume_service(&mut self, roles: &Roles) {
         let Some(floor) = roles.floor() else { return };
-        self.rebuilder.set_floor(floor).await;
+        self.lifecycle.set_floor(floor).await;
         let loaded = self.switching.as_ref().and_then(Switching::loaded);
         if loaded.and_then(|it| it.snapshot) != Some(floor.digest) {
-            self.rebuilder.forget_state();
+            self.lifecycle.forget_state();
         }
         self.snapshots.skip_to(floor.sequence);
     }
@@ -170,7 +170,7 @@ impl Executor {
         let Some(switching) = &self.switching else {
             return false;
         };
-        let mut candidate = Candidate::new(&mut self.app, &mut self.rebuilder, switching);
+        let mut candidate = Candidate::new(&mut self.app, &mut self.lifecycle, switching);
         let mut passed = None;
         let is_open = tokio::select! {
             () = candidate.play(role) => true,
@@ -195,7 +195,7 @@ impl Executor {
     }
 
     fn note_passed(&mut self, Passed { sequence, call }: Passed) {
-        self.rebuilder.advance(sequence, call);
+        self.lifecycle.advance(sequence, call);
         self.snapshots.skip_to(sequence);
     }
 

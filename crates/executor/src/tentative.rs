@@ -114,7 +114,7 @@ impl Executor {
         let sequence = execution.sequence;
         let is_own = self.roles().is_none_or(|it| it.executes(sequence));
         let first = execution.items.iter().find_map(ordinal).filter(|_| is_own);
-        let Some(instance) = first.and_then(|it| self.rebuilder.ready(&self.app, sequence, it))
+        let Some(instance) = first.and_then(|it| self.lifecycle.ready(&self.app, sequence, it))
         else {
             return;
         };

@@ -19,7 +19,7 @@ use super::app::caller::interposed;
 use super::app::instance::{Callee, Instance};
 use super::app::output_marks::Work;
 use super::app::stamp::Stamp;
-use super::rebuild::Readiness;
+use super::lifecycle::Readiness;
 
 /// The unordered reads that have not been sent to the app yet. The consensus core limits their
 /// number.
@@ -65,7 +65,7 @@ impl Executor {
                 continue;
             }
             match self
-                .rebuilder
+                .lifecycle
                 .readiness(&self.app, sequence, read.call.calls)
             {
                 Readiness::Behind => self.unordered_reads.waiting.push(read),

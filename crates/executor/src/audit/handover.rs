@@ -11,8 +11,8 @@ use byzantine_store::snapshots::Snapshots;
 
 use super::Rerun;
 use crate::app::instance::Instance;
-use crate::rebuild::upload::upload;
-use crate::restart_points::stop_ordinal;
+use crate::lifecycle::restart_points::stop_ordinal;
+use crate::lifecycle::upload::upload;
 use crate::snapshots::take_snapshot;
 
 /// The snapshot that an old version has taken at a pause.

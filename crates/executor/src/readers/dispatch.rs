@@ -17,7 +17,7 @@ impl Executor {
     pub fn with_readers(mut self, parts: Option<ReaderParts<'_>>) -> Result<Self, SidecarError> {
         if let Some(parts) = parts {
             self.app.leave_to_readers(parts.settings.paths.clone());
-            self.rebuilder.set_readers(Readers::open(parts, &self.app)?);
+            self.lifecycle.set_readers(Readers::open(parts, &self.app)?);
         }
         Ok(self)
     }
@@ -31,21 +31,21 @@ impl Executor {
         self.review_readers().await;
         let first = ordinal(&items[0]).unwrap_or_default();
         if self
-            .rebuilder
+            .lifecycle
             .bring_to(&mut self.app, first)
             .await
             .is_none()
         {
             return vec![None];
         }
-        let last = self.rebuilder.last_call_before_restart().max(first);
+        let last = self.lifecycle.last_call_before_restart().max(first);
         let is_next = |it: &&ExecutionItem| self.app.is_for_reader(it) && ordinal(it) <= Some(last);
         let items = &items[..items.iter().take(MAX_READS).take_while(is_next).count()];
         // A replica that is behind the certified batches has no use for the responses.
         let is_settled = Occasion::of(batch, &*self.history) == Occasion::Replay
             || self.history.last_certified() >= batch.sequence;
         let mut outcomes = vec![None; items.len()];
-        if let Some(readers) = self.rebuilder.readers().filter(|_| !is_settled) {
+        if let Some(readers) = self.lifecycle.readers().filter(|_| !is_settled) {
             self.app.wait_until_idle().await;
             let interposer = &*self.interposer;
             let reads = Reads {
@@ -58,7 +58,7 @@ impl Executor {
             outcomes = readers.serve(&self.app, reads).await;
         }
         for call in items.iter().filter_map(ordinal) {
-            self.rebuilder.skip(call);
+            self.lifecycle.skip(call);
         }
         outcomes
     }
@@ -67,21 +67,21 @@ impl Executor {
     /// read.
     pub(crate) async fn tend_readers(&mut self) {
         self.review_readers().await;
-        if self.rebuilder.readers().is_some()
+        if self.lifecycle.readers().is_some()
             && self.port.executions.is_empty()
-            && self.rebuilder.up_to_date(&self.app).is_some()
-            && let Some(readers) = self.rebuilder.readers()
+            && self.lifecycle.up_to_date(&self.app).is_some()
+            && let Some(readers) = self.lifecycle.readers()
         {
             readers.tend(&self.app).await;
         }
     }
 
     async fn review_readers(&mut self) {
-        if let Some(readers) = self.rebuilder.readers()
+        if let Some(readers) = self.lifecycle.readers()
             && let Some(sequence) = readers.review().await
-            && !self.rebuilder.differences().is_active()
+            && !self.lifecycle.differences().is_active()
         {
-            self.rebuilder.diverged(&mut self.app, sequence).await;
+            self.lifecycle.diverged(&mut self.app, sequence).await;
         }
     }
 }

@@ -16,9 +16,9 @@ use super::{Switching, compare_paths};
 use crate::app::caller::Caller;
 use crate::app::instance::Instance;
 use crate::app::probe::LONGEST_PAUSE;
-use crate::rebuild::Rebuilder;
-use crate::rebuild::upload::{Cause, upload};
-use crate::restart_points::MAX_STARTS;
+use crate::lifecycle::Lifecycle;
+use crate::lifecycle::restart_points::MAX_STARTS;
+use crate::lifecycle::upload::{Cause, upload};
 use crate::snapshots::take_snapshot;
 use crate::switch_role::{Pause, Reached, Role};
 
@@ -34,19 +34,19 @@ const STATE_IN_MEMORY: &str = "Every restart point would lose what the app keeps
 /// An app version other than the one that the service currently runs.
 pub(super) struct Candidate<'a> {
     app: &'a mut Caller,
-    rebuilder: &'a mut Rebuilder,
+    lifecycle: &'a mut Lifecycle,
     switching: &'a Switching,
 }
 
 impl<'a> Candidate<'a> {
     pub(super) const fn new(
         app: &'a mut Caller,
-        rebuilder: &'a mut Rebuilder,
+        lifecycle: &'a mut Lifecycle,
         switching: &'a Switching,
     ) -> Self {
         Self {
             app,
-            rebuilder,
+            lifecycle,
             switching,
         }
     }
@@ -59,7 +59,7 @@ impl<'a> Candidate<'a> {
             let detail = "This replica has another app version than the service. Restart it with \
                           the service's version.";
             let misfit = self.switching.roles.misfit();
-            self.rebuilder.health().unhealthy(misfit.unwrap_or(detail));
+            self.lifecycle.health().unhealthy(misfit.unwrap_or(detail));
             return ended.await;
         };
         self.switching.report(role, None);
@@ -72,13 +72,13 @@ impl<'a> Candidate<'a> {
             },
             Ok(()) => tokio::select! {
                 result = self.take_over(role.pause(), switch.handover) => result,
-                () = &mut ended => return self.rebuilder.forget_state(),
+                () = &mut ended => return self.lifecycle.forget_state(),
             },
             Err(why) => Err(why),
         };
         match &result {
-            Ok(_) => self.rebuilder.health().healthy(),
-            Err(why) => self.rebuilder.health().unhealthy(why.as_str()),
+            Ok(_) => self.lifecycle.health().healthy(),
+            Err(why) => self.lifecycle.health().unhealthy(why.as_str()),
         }
         self.switching.report(role, Some(result));
         ended.await;
@@ -127,7 +127,7 @@ impl<'a> Candidate<'a> {
                 () = roles.clone().until(|it| it.candidacy().is_none()) => return None,
             }
         }
-        self.rebuilder.check_as_new_version(true);
+        self.lifecycle.check_as_new_version(true);
         let mut compares = is_conversion(roles.label(), Handover::Replay);
         let is_single = roles.chain().current().membership().n() == 1;
         let failure = loop {
@@ -136,25 +136,25 @@ impl<'a> Candidate<'a> {
             if role.candidacy().is_none() {
                 break None;
             }
-            self.rebuilder.advance(tip.sequence, tip.ordinal);
-            self.rebuilder.check_app(self.app).await;
-            self.rebuilder.catch_up(self.app).await;
-            if let Some(why) = self.rebuilder.mismatch() {
+            self.lifecycle.advance(tip.sequence, tip.ordinal);
+            self.lifecycle.check_app(self.app).await;
+            self.lifecycle.catch_up(self.app).await;
+            if let Some(why) = self.lifecycle.mismatch() {
                 break Some(why);
             }
             let sequence = role.pause().map_or(tip.sequence, |it| it.sequence);
-            let passed = tip.sequence >= sequence && self.rebuilder.up_to_date(self.app).is_some();
+            let passed = tip.sequence >= sequence && self.lifecycle.up_to_date(self.app).is_some();
             // A single provider has no separate trial, so it compares during the pause.
             if passed && compares && (role.pause().is_none() || is_single) {
                 compares = false;
                 let result = tokio::select! {
                     result = self.compare(tip.sequence) => result,
                     () = roles.clone().until(|it| it.candidacy().is_none()) => {
-                        self.rebuilder.forget_state();
+                        self.lifecycle.forget_state();
                         break None;
                     }
                 };
-                self.rebuilder.forget_state();
+                self.lifecycle.forget_state();
                 match result {
                     Err(why) => break Some(why),
                     // The rebuild can still fail, if the app has left state outside its directory.
@@ -168,7 +168,7 @@ impl<'a> Candidate<'a> {
             // A timeout only leads to another round.
             let _ = tokio::time::timeout(FOLLOW_INTERVAL, ended).await;
         };
-        self.rebuilder.check_as_new_version(false);
+        self.lifecycle.check_as_new_version(false);
         failure
     }
 
@@ -182,7 +182,7 @@ impl<'a> Candidate<'a> {
             ledger,
             ..
         } = self.switching;
-        let current = self.rebuilder.up_to_date(self.app);
+        let current = self.lifecycle.up_to_date(self.app);
         let (instance, ordinal) = current.ok_or("The app exited after the replay. See its log.")?;
         let point = RestartPoint {
             sequence,
@@ -196,7 +196,7 @@ impl<'a> Candidate<'a> {
         let before = before.map_err(|why| {
             format!("{why}. Name paths that show the app's state without credentials.")
         })?;
-        let instance = self.rebuilder.rehearse(self.app, &scratch, point).await?;
+        let instance = self.lifecycle.rehearse(self.app, &scratch, point).await?;
         let after = compare_paths::read_all(self.app, &instance, paths, point).await;
         let after = after.map_err(|why| format!("After a restart, {why}. {STATE_IN_MEMORY}"))?;
         let mut all = paths.iter().zip(before.iter().zip(&after));
@@ -214,8 +214,8 @@ impl<'a> Candidate<'a> {
         pause: Option<&Pause>,
         handover: Handover,
     ) -> Result<Reached, String> {
-        self.rebuilder.forget_state();
-        self.rebuilder
+        self.lifecycle.forget_state();
+        self.lifecycle
             .health()
             .rebuilding("Waiting for the new version to start.");
         if handover == Handover::Nothing {
@@ -244,7 +244,7 @@ impl<'a> Candidate<'a> {
             "The old version left no snapshot for the trial. Wait until this replica is Prepared \
              before you restart it with the new version.",
         )?;
-        let (own, time) = (self.rebuilder.snapshots(), self.switching.ledger.time().0);
+        let (own, time) = (self.lifecycle.snapshots(), self.switching.ledger.time().0);
         own.clear();
         let first = self.migrate(source, sequence, time).await?;
         let before = own.directories().and_then(|it| it.newest_summary());
@@ -266,7 +266,7 @@ impl<'a> Candidate<'a> {
     /// Rule 43: migrates the snapshot at the pause. An existing result is never replaced, because
     /// an earlier sidecar process may have approved it.
     async fn load(&mut self, source: &Arc<Snapshots>, pause: &Pause) -> Result<Digest, String> {
-        let own = self.rebuilder.snapshots();
+        let own = self.lifecycle.snapshots();
         if let Some(digest) = own.digest_at(pause.sequence) {
             return Ok(digest);
         }
@@ -274,7 +274,7 @@ impl<'a> Candidate<'a> {
         let mut changes = source.changes();
         while source.digest_at(pause.sequence).is_none() {
             let detail = "Fetching the old version's snapshot from the other replicas.";
-            self.rebuilder.health().rebuilding(detail);
+            self.lifecycle.health().rebuilding(detail);
             source.want(pause.sequence);
             // A timeout only leads to another round.
             let _ = tokio::time::timeout(LONGEST_PAUSE, changes.changed()).await;
@@ -291,12 +291,12 @@ impl<'a> Candidate<'a> {
         time: u64,
     ) -> Result<Digest, String> {
         let detail = format!("Loading the old version's snapshot of sequence {sequence}.");
-        self.rebuilder.health().rebuilding(detail);
+        self.lifecycle.health().rebuilding(detail);
         if let Some(store) = source.directories() {
             let summary = store
                 .summary_at(sequence)
                 .ok_or_else(|| missing(sequence))?;
-            return self.rebuilder.migrate_files(self.app, store, summary).await;
+            return self.lifecycle.migrate_files(self.app, store, summary).await;
         }
         let stored = source
             .stored_at(sequence)
@@ -311,7 +311,7 @@ impl<'a> Candidate<'a> {
             let why = why.trim_end_matches('.');
             format!("The new version did not load the snapshot of sequence {sequence}: {why}.")
         })?;
-        let own = self.rebuilder.snapshots();
+        let own = self.lifecycle.snapshots();
         let taken = take_snapshot(&own, self.app, &instance, point).await;
         let taken = taken.map_err(|why| format!("The new version gave no snapshot: {why}."))?;
         Ok(taken.digest())
@@ -320,21 +320,21 @@ impl<'a> Candidate<'a> {
     /// Starts the app from its own snapshot, as every rebuild will. A version that cannot do that
     /// must not be approved.
     async fn start_from(&mut self, sequence: Sequence) -> Result<(), String> {
-        self.rebuilder
+        self.lifecycle
             .health()
             .rebuilding("Starting the new version from its own snapshot.");
-        let own = self.rebuilder.snapshots();
+        let own = self.lifecycle.snapshots();
         if let Some(store) = own.directories().cloned() {
             // Nothing else collects the garbage of this store yet.
             let collected = run_blocking(move || store.collect_garbage()).await;
             collected.map_err(|error| error.to_string())?;
-            return self.rebuilder.start_migrated(self.app).await;
+            return self.lifecycle.start_migrated(self.app).await;
         }
         let stored = own.stored_at(sequence).ok_or_else(|| missing(sequence))?;
         let loaded = self.upload(&own, &stored, None).await;
         let instance = loaded
             .map_err(|why| format!("The new version did not load its own snapshot: {why}."))?;
-        self.rebuilder
+        self.lifecycle
             .set_applied(instance, stored.manifest.ordinal);
         Ok(())
     }
@@ -350,7 +350,7 @@ impl<'a> Candidate<'a> {
         let mut attempts = 1;
         loop {
             let instance = self.wait_until_up().await?;
-            self.rebuilder.health().rebuilding("Loading a snapshot.");
+            self.lifecycle.health().rebuilding("Loading a snapshot.");
             self.app.instances().mark_used(&instance);
             if let Some(time) = migration {
                 self.app.wait_until_idle().await;
@@ -380,7 +380,7 @@ impl<'a> Candidate<'a> {
             }
         };
         tokio::select! {
-            instance = self.app.prober().wait_until_up(self.rebuilder.health()) => Ok(instance),
+            instance = self.app.prober().wait_until_up(self.lifecycle.health()) => Ok(instance),
             () = crashes => Err(format!(
                 "The new version exited {MAX_STARTS} times before it was healthy. See its log."
             )),

@@ -68,7 +68,7 @@ impl Executor {
     /// Whether the app was stopped for the pause, which has not ended.
     pub(crate) fn is_resting(&self) -> bool {
         self.app.kind() == StateKind::Directory
-            && self.rebuilder.is_unknown()
+            && self.lifecycle.is_unknown()
             && self.switching.as_ref().is_some_and(|switching| {
                 matches!(&switching.last_role, Some((role @ Role::Paused(_), None))
                     if *role == switching.roles.current())
@@ -78,7 +78,7 @@ impl Executor {
     /// Takes a snapshot for the trial, between two batches. Each replica takes its own.
     async fn prepare(&mut self, role: &Role, switch: &Switch) -> Given {
         let (sequence, time) = (
-            self.rebuilder.executing(),
+            self.lifecycle.executing(),
             self.switching.as_ref()?.ledger.time(),
         );
         let command = match self.switching.as_ref()?.command(switch, true) {
@@ -92,10 +92,10 @@ impl Executor {
                 snapshot: None,
             }));
         }
-        let (instance, ordinal) = self.rebuilder.up_to_date(&self.app)?;
+        let (instance, ordinal) = self.lifecycle.up_to_date(&self.app)?;
         let point = self.point(sequence, ordinal, time.0);
         if let Ordered::Command(command) = command {
-            if !self.rebuilder.stop_app(&mut self.app, point).await {
+            if !self.lifecycle.stop_app(&mut self.app, point).await {
                 return None;
             }
             if let Err(why) = self.apply(&command, switch, (role, point)).await {
@@ -131,14 +131,14 @@ impl Executor {
         if is_behind || matches!(command, Ordered::Awaited) {
             return None;
         }
-        self.rebuilder.advance(pause.sequence, pause.ordinal);
-        self.rebuilder.catch_up(&mut self.app).await;
-        let current = self.rebuilder.up_to_date(&self.app);
+        self.lifecycle.advance(pause.sequence, pause.ordinal);
+        self.lifecycle.catch_up(&mut self.app).await;
+        let current = self.lifecycle.up_to_date(&self.app);
         let (instance, _) = current.filter(|(_, applied)| *applied == pause.ordinal)?;
         let point = self.point(pause.sequence, pause.ordinal, pause.time);
         // The pause is not a restart point in the log, so the old version can continue only after a
         // rebuild.
-        if !self.rebuilder.stop_app(&mut self.app, point).await {
+        if !self.lifecycle.stop_app(&mut self.app, point).await {
             return None;
         }
         if let Ordered::Command(command) = command

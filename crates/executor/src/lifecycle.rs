@@ -1,7 +1,7 @@
 //! Rebuilds the app when necessary, so that it has executed every earlier call exactly once before
 //! it gets the next one.
 //!
-//! [`Rebuilder`] decides when the app must be rebuilt, and the [`Strategy`] of its state type does
+//! [`Lifecycle`] decides when the app must be rebuilt, and the [`Strategy`] of its state type does
 //! the work. Both keep what they know about the app in the [`Tracker`].
 
 pub(super) mod backoff;
@@ -12,6 +12,7 @@ pub(super) mod idle_record;
 mod memory;
 pub(super) mod outvoted;
 mod restart;
+pub(crate) mod restart_points;
 mod restore;
 pub(super) mod served_record;
 mod strategy;
@@ -48,7 +49,7 @@ use super::app::health::Health;
 use super::app::instance::Instance;
 use super::readers::Readers;
 use super::replay::Replayer;
-use super::restart_points::RestartPoints;
+use crate::lifecycle::restart_points::RestartPoints;
 
 /// How often an idle app that is up to date gets a health check.
 const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
@@ -57,7 +58,7 @@ const CATCHING_UP: &str = "The replica is waiting for an earlier write that exce
                            The app is restarted if that lasts; see its log for the cause.";
 
 /// Tracks which calls the app has executed, and rebuilds the app if its state is wrong or unknown.
-pub(super) struct Rebuilder {
+pub(super) struct Lifecycle {
     tracker: Tracker,
     strategy: Strategy,
     doubts: Doubts,
@@ -67,7 +68,7 @@ pub(super) struct Rebuilder {
     was_late_call_fetched: bool,
 }
 
-impl Rebuilder {
+impl Lifecycle {
     pub(super) fn new(
         kind: StateKind,
         health: Health,
@@ -356,7 +357,7 @@ impl Rebuilder {
     }
 
     /// The last call that may be sent in one pass with the call that was just passed to
-    /// [`Rebuilder::bring_to`], before any outcome is recorded. Returns 0 unless the app is rebuilt
+    /// [`Lifecycle::bring_to`], before any outcome is recorded. Returns 0 unless the app is rebuilt
     /// by replay after a crash.
     pub(super) fn last_unnoted_call(&self, app: &Caller) -> u64 {
         if !app.kind().is_replayed() || self.tracker.replayer.has_unconfirmed() {

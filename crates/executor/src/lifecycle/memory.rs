@@ -12,7 +12,7 @@ use super::tracker::{MAX_AHEAD, Tracker};
 use crate::app::app_state::AppState;
 use crate::app::caller::Caller;
 use crate::app::instance::Instance;
-use crate::rebuild::idle_record::IdleRecord;
+use crate::lifecycle::idle_record::IdleRecord;
 
 const USED: &str = "This app instance may have executed calls whose responses are unknown here. \
                     Restart the app: it is rebuilt by replay.";

@@ -5,7 +5,7 @@ use byzantine_base::config::StateKind;
 use byzantine_consensus::Execution;
 use byzantine_recovery::replay::Event;
 
-use super::Rebuilder;
+use super::Lifecycle;
 use super::restart::WITHOUT_FAILED_WRITES;
 use super::strategy::Strategy;
 use crate::app::app_state::AppState;
@@ -16,7 +16,7 @@ use crate::replay::Voids;
 const UNBLOCKED: &str = "The request that stopped the replay is void. Restart the app: it is \
                          rebuilt without that request.";
 
-impl Rebuilder {
+impl Lifecycle {
     pub(crate) fn follow_votes(&mut self, voids: Voids) {
         self.tracker.replayer.follow_votes(voids);
     }

@@ -20,8 +20,8 @@ use crate::app::caller::Caller;
 use crate::app::failure::ReplayError;
 use crate::app::instance::Instance;
 use crate::app::probe::LONGEST_PAUSE;
-use crate::rebuild::backoff::RebuildBackoff;
-use crate::restart_points::{Checked, RestartPoints, StopFailure};
+use crate::lifecycle::backoff::RebuildBackoff;
+use crate::lifecycle::restart_points::{Checked, RestartPoints, StopFailure};
 
 /// The pause before an app that has failed to start is tried again. Its kept files can be adopted
 /// meanwhile.

@@ -5,7 +5,7 @@ use std::cmp::Ordering;
 use byzantine_base::config::StateKind;
 use byzantine_consensus::Sequence;
 
-use super::Rebuilder;
+use super::Lifecycle;
 use crate::app::app_state::AppState;
 use crate::app::caller::Caller;
 use crate::app::instance::Instance;
@@ -20,7 +20,7 @@ pub(crate) enum Readiness {
     Unusable,
 }
 
-impl Rebuilder {
+impl Lifecycle {
     /// Rule 51: compares the app's state with the state after `calls` calls, and never rebuilds the
     /// app. A `Directory` app must first pass a restart point that is due, because the restart may
     /// change its responses.

@@ -15,7 +15,7 @@ use crate::app::caller::Caller;
 use crate::app::failure::ReplayError;
 use crate::app::instance::Instance;
 use crate::app::probe::LONGEST_PAUSE;
-use crate::rebuild::data_marks::{DataMarks, Source};
+use crate::lifecycle::data_marks::{DataMarks, Source};
 
 const NO_SNAPSHOT_PATH: &str = "Earlier calls were pruned, and without app.state.snapshotPath \
     there is nothing else to rebuild the app from. Give this replica a copy of another replica's \

@@ -1,4 +1,4 @@
-//! The rebuilder's part in a switch: stops the old version of the app for the handover, and starts
+//! The lifecycle's part in a switch: stops the old version of the app for the handover, and starts
 //! the new version from the old one's state.
 
 use std::sync::Arc;
@@ -11,17 +11,17 @@ use byzantine_recovery::replay::Event;
 use byzantine_store::directory_snapshots::{DirectorySnapshots, RestartPoint, Summary};
 use byzantine_store::snapshots::{Floor, Snapshots};
 
-use super::Rebuilder;
+use super::Lifecycle;
 use super::strategy::Strategy;
 use crate::app::app_state::AppState;
 use crate::app::caller::Caller;
 use crate::app::health::Health;
 use crate::app::instance::Instance;
-use crate::restart_points::Run;
+use crate::lifecycle::restart_points::Run;
 
 const NOT_A_DIRECTORY: &str = "The new version is not a Directory app (app.state.type).";
 
-impl Rebuilder {
+impl Lifecycle {
     pub(crate) const fn health(&self) -> &Health {
         &self.tracker.health
     }

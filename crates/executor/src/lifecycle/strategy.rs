@@ -13,9 +13,9 @@ use super::restore::Restorer;
 use super::tracker::Tracker;
 use crate::app::caller::Caller;
 use crate::app::instance::Instance;
-use crate::rebuild::data_marks::DataMarks;
-use crate::rebuild::idle_record::IdleRecord;
-use crate::restart_points::RestartPoints;
+use crate::lifecycle::data_marks::DataMarks;
+use crate::lifecycle::idle_record::IdleRecord;
+use crate::lifecycle::restart_points::RestartPoints;
 
 pub(super) enum Strategy {
     Stateless,

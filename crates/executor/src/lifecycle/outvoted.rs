@@ -12,7 +12,7 @@ use byzantine_store::differences::SharedDifferences;
 use byzantine_store::versions::{FAILED_IN_DISPUTE, OUTVOTED};
 use tokio::time::Instant;
 
-use super::Rebuilder;
+use super::Lifecycle;
 use super::strategy::Strategy;
 use crate::app::app_state::AppState;
 use crate::app::caller::Caller;
@@ -76,7 +76,7 @@ impl Mark {
     }
 }
 
-impl Rebuilder {
+impl Lifecycle {
     pub(crate) fn differences(&self) -> &SharedDifferences {
         self.tracker.snapshots.differences()
     }
