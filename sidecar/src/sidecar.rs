@@ -48,10 +48,7 @@ use byzantine_behavior::Feature;
 use byzantine_config::{Config, History};
 use byzantine_consensus::{Approvals, Execution, Sequence};
 use byzantine_executor::determinism::Inputs;
-use byzantine_executor::{
-    self as executor, Executor, ExecutorParts, MainProcess, Placement, RestartPoints, Tentative,
-    UpstreamPorts,
-};
+use byzantine_executor::{self as executor, Executor, ExecutorParts, MainProcess, UpstreamPorts};
 use byzantine_gateway::{Front, Gateway, GatewayParts};
 use byzantine_proof::{Chain, Configuration, Digest, Membership, ReplicaId};
 use byzantine_store::app_volume::AppVolume;
@@ -70,10 +67,9 @@ use byzantine_store::reader_record;
 use byzantine_store::replay_settings::ReplaySettings;
 use byzantine_store::restart_record;
 use byzantine_store::scrub;
-use byzantine_store::serving_record::ServingRecord;
 use byzantine_store::snapshots::Snapshots;
 use byzantine_store::version_settings::VersionSettings;
-use byzantine_store::versions::{self, Versions};
+use byzantine_store::versions::Versions;
 use byzantine_submission::outcalls::OutcallExchange;
 use byzantine_submission::readers::ReaderPort;
 use byzantine_submission::reads::{AppRead, READ_QUEUE};
@@ -340,22 +336,23 @@ impl Foundation {
             due_point: watch::Sender::default(),
             outcalls: ports.is_some().then(Arc::default),
         };
-        let port = shared.executor_port(to_run, sent_outcomes);
-        // Before the driver adds to the ledger: it hands over the batches from here on.
-        let tip = self.stores.ledger.tip();
+        let port = ExecutorPort {
+            executions: to_run,
+            outcomes: sent_outcomes,
+            diverged: shared.diverged.subscribe(),
+            reads: to_read,
+            offers: shared
+                .offers
+                .as_ref()
+                .map(|offers| offers.newest.subscribe()),
+            readers: shared.readers.clone(),
+            chain: shared.chain.subscribe(),
+            health,
+            voids: shared.voids.clone(),
+            due_point: shared.due_point.clone(),
+        };
         let (switching, switch) = self.switching(&shared);
-        let executor = self
-            .executor(port, inputs, health, Arc::clone(&shared.interposer))
-            .following(Arc::clone(&self.rules))
-            .with_switching(switching)
-            .voiding(shared.chain.subscribe(), shared.voids.clone())
-            .with_tentative(self.tentative(&shared))
-            .with_unordered_reads(to_read)
-            .calling_out(ports.zip(shared.outcalls.clone()))
-            .starting_after(tip.sequence)
-            .with_last_call(tip.ordinal)
-            .with_restart_points(self.restart_points(&shared)?)
-            .with_readers(self.readers(&shared))?;
+        let executor = Executor::new(self.executor_parts(&shared, port, switching, ports), inputs)?;
         let active = opened.start(&shared, Inheritance::first(outcomes, stop))?;
         let fronts = watch::Sender::new(Arc::clone(&active.front));
         let admins = watch::Sender::new(Arc::clone(&active.admin));
@@ -389,23 +386,6 @@ impl Foundation {
         })
     }
 
-    fn readers(&self, shared: &Shared) -> Option<executor::ReaderParts<'_>> {
-        let roots = self.config.directory.as_ref()?.roots.iter();
-        Some(executor::ReaderParts {
-            roots: roots.map(|it| it.path.clone()).collect(),
-            settings: self.config.readers.as_ref()?,
-            outvoted: shared.readers.as_ref()?.outvoted.subscribe(),
-            sockets: shared.readers.as_ref()?.sockets.clone(),
-            store: Arc::clone(self.stores.snapshots.directories()?),
-            telemetry: Arc::clone(&self.stores.telemetry),
-        })
-    }
-
-    fn tentative(&self, shared: &Shared) -> Option<Tentative> {
-        let offers = shared.offers.as_ref()?.newest.subscribe();
-        Some(Tentative::new(offers, self.stores.telemetry.metrics()))
-    }
-
     fn first_status(&self) -> Snapshot {
         Snapshot {
             rejoining: self.config.enrolment.is_some(),
@@ -413,69 +393,32 @@ impl Foundation {
         }
     }
 
-    fn restart_points(
+    /// Call this before the driver adds to the ledger, because it hands over the batches from there on.
+    fn executor_parts(
         &self,
         shared: &Shared,
-    ) -> Result<Option<(RestartPoints, ServingRecord)>, SidecarError> {
-        let (stores, settings) = (&self.stores, restart_record::settings(&self.config)?);
-        let (Some(settings), Some(store)) = (settings, stores.snapshots.directories()) else {
-            return Ok(None);
-        };
-        let (order, due) = (shared.chain.subscribe(), shared.due_point.clone());
-        let points = RestartPoints::open(
-            &settings,
-            Placement::new(
-                &settings,
-                (stores.history.clone(), order),
-                Arc::clone(store),
-                due,
-            ),
-            (self.behavior, self.config.replay_check()),
-            Arc::clone(store),
-            Arc::clone(&stores.snapshots),
-            Arc::clone(&stores.telemetry),
-        )?;
-        let record = ServingRecord::open(&self.config.data, self.config.app.label());
-        Ok(Some((points, record)))
-    }
-
-    fn executor(
-        &self,
         port: ExecutorPort,
-        inputs: Inputs,
-        health: watch::Sender<AppHealth>,
-        interposer: Arc<dyn Interposer>,
-    ) -> Executor {
-        let (stores, initial) = (self.stores.clone(), self.rules.at(Sequence(0)));
-        let (telemetry, own) = (
-            stores.telemetry,
-            stores.versions.directory(self.config.app.label()),
-        );
-        Executor::new(ExecutorParts {
+        switching: executor::Switching,
+        ports: Option<UpstreamPorts>,
+    ) -> ExecutorParts {
+        let (stores, tip) = (self.stores.clone(), self.stores.ledger.tip());
+        ExecutorParts {
+            config: Arc::clone(&self.config),
+            behavior: self.behavior,
+            rules: Arc::clone(&self.rules),
             port,
             history: stores.history,
+            tip: (tip.sequence, tip.ordinal),
             snapshots: stores.snapshots,
             blobs: stores.blobs,
-            room: stores.disk,
-            checkpoint_interval: self.config.consensus.checkpoint_interval,
-            responder: initial.responder.clone(),
-            app: self.config.app.clone(),
-            inputs,
-            host: initial.host.clone(),
-            max_body_bytes: initial.responder.rules().max_body_bytes(),
-            instance_record: own.join(versions::INSTANCE_RECORD),
-            outcome_log: own.join(versions::OUTCOMES),
-            left_out: own.join(versions::LEFT_OUT),
+            disk: stores.disk,
+            telemetry: stores.telemetry,
+            main: self.main.clone(),
+            upstreams: ports.zip(shared.outcalls.clone()),
+            switching: Some(switching),
             late_timeout: executor::LATE_TIMEOUT,
-            health,
-            interposer,
-            observer: Box::new(move |took| telemetry.metrics().app_roundtrip(took)),
-        })
-        .with_main_process(self.main.clone())
-        .checking_replays(self.config.replay_check())
-        .connecting(self.config.connections)
-        .reading_at(self.config.read_paths.clone())
-        .reporting_to(Arc::clone(&self.stores.telemetry))
+            interposer: Arc::clone(&shared.interposer),
+        }
     }
 
     fn gateway(&self, parts: &GatewayParts, fronts: watch::Receiver<Arc<Front>>) -> Gateway {
@@ -484,20 +427,6 @@ impl Foundation {
         let gate = self.main.as_ref().map(|it| it.gate.clone());
         let app = (self.config.app.address.clone(), gate);
         Gateway::following(parts, fronts).passing_through(paths.collect(), app, host)
-    }
-}
-
-impl Shared {
-    fn executor_port(
-        &self,
-        executions: mpsc::Receiver<Execution>,
-        outcomes: OutcomeSender,
-    ) -> ExecutorPort {
-        ExecutorPort {
-            executions,
-            outcomes,
-            diverged: self.diverged.subscribe(),
-        }
     }
 }
 

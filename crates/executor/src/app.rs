@@ -1,6 +1,5 @@
 //! Talks to the app: connections, calls, probes, and which start of it answers.
 
-pub(super) mod app_state;
 mod buffer;
 pub(super) mod caller;
 pub(super) mod client;

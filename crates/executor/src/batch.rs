@@ -52,16 +52,16 @@ impl Executor {
             }
             // A durable app forgets its last response with the next call.
             let certified = self.history.last_certified();
-            if self.app.kind() == StateKind::Durable && log.needs_sync(certified) {
+            if self.lifecycle.app.kind() == StateKind::Durable && log.needs_sync(certified) {
                 self.blobs.sync()?;
                 log.sync(certified)?;
             }
             let (first, rest) = (outcomes.len(), &execution.items[outcomes.len()..]);
-            let is_for_reader = self.app.is_for_reader(item);
+            let is_for_reader = self.lifecycle.app.is_for_reader(item);
             if !is_for_reader {
                 self.lifecycle.before_write().await;
             }
-            let together = self.app.concurrent(rest);
+            let together = self.lifecycle.app.concurrent(rest);
             let has_results = self.tentative.as_ref().is_some_and(Tentative::has_results);
             let next = if failed.is_some() || has_results {
                 vec![self.perform(&execution, item, failed.take()).await]
@@ -69,7 +69,7 @@ impl Executor {
                 self.perform_on_readers(&execution, rest).await
             } else if together > 1 {
                 self.perform_together(&execution, &rest[..together]).await
-            } else if prepared.fill(&mut self.app, &execution, first) {
+            } else if prepared.fill(&mut self.lifecycle.app, &execution, first) {
                 let next;
                 (next, failed) = self.perform_pass(&execution, first, &mut prepared).await;
                 next
@@ -129,10 +129,10 @@ impl Executor {
         prepared: &mut Prepared,
     ) -> (Vec<Outcome>, Option<Attempt>) {
         let number = |position: usize| ordinal(&execution.items[position]).unwrap_or_default();
-        let Some(instance) = self.lifecycle.bring_to(&mut self.app, number(first)).await else {
+        let Some(instance) = self.lifecycle.bring_to(number(first)).await else {
             return (vec![None], None);
         };
-        let last = self.lifecycle.last_unnoted_call(&self.app);
+        let last = self.lifecycle.last_unnoted_call();
         let (disk, mut measured) = (&self.disk, Instant::now());
         let goes_on = |ordinal| {
             let is_due = measured.elapsed() >= disk.call_interval();
@@ -143,7 +143,7 @@ impl Executor {
         };
         let batch = (execution, Occasion::of(execution, &*self.history));
         let sent = prepared
-            .send(&mut self.app, batch, &instance, goes_on)
+            .send(&mut self.lifecycle.app, batch, &instance, goes_on)
             .await;
         let mut outcomes = Vec::with_capacity(sent.len());
         for (position, Sent { base, result }) in (first..).zip(sent) {
@@ -165,7 +165,7 @@ impl Executor {
         mut made: Option<Attempt>,
     ) -> Outcome {
         let place = item.place;
-        let responder = &self.app.rules(place).responder;
+        let responder = &self.lifecycle.app.rules(place).responder;
         let ordinal = match item.judgement {
             Judgement::Call(ordinal) => ordinal,
             Judgement::Reused(sequence, index) => {
@@ -185,7 +185,7 @@ impl Executor {
             let (instance, held) = if let Some((instance, result)) = made.take() {
                 (instance, Some(result))
             } else {
-                let instance = self.lifecycle.bring_to(&mut self.app, ordinal).await?;
+                let instance = self.lifecycle.bring_to(ordinal).await?;
                 let tentative = self.tentative.as_mut();
                 let held = tentative.and_then(|it| it.take(&instance, ordinal, &self.blobs));
                 (instance, held)
@@ -195,12 +195,12 @@ impl Executor {
                 item,
                 ordinal,
             };
-            let health = self.lifecycle.health();
+            let (app, health) = self.lifecycle.app_and_health();
             let result = if let Some(result) = held {
                 result
             } else {
-                match self.app.begin_when_readable(call, occasion, health).await {
-                    Ok(Some(request)) => self.app.call(request, &instance, ordinal).await,
+                match app.begin_when_readable(call, occasion, health).await {
+                    Ok(Some(request)) => app.call(request, &instance, ordinal).await,
                     Ok(None) => break,
                     // The call is not skipped: the app lacks it until a replay or a snapshot has it.
                     Err(_) if self.history.last_certified() >= execution.sequence => return None,
@@ -209,13 +209,13 @@ impl Executor {
             };
             // Only an app that is rebuilt by replay may not be sent a call again. For the others a
             // second attempt tells a handler that throws from a connection that was closing.
-            let repeatable = !self.app.kind().is_replayed() && attempts == 0;
+            let repeatable = !self.lifecycle.app.kind().is_replayed() && attempts == 0;
             if repeatable && self.may_be_accident(&result) {
                 self.lifecycle.forget_state();
                 attempts += 1;
                 continue;
             }
-            let result = self.lifecycle.unless_unfinished(&self.app, result).await;
+            let result = self.lifecycle.unless_unfinished(result).await;
             let counts = !result.as_ref().is_err_and(CallFailure::is_blameless);
             match self.conclude(item, &base, instance, ordinal, result).await {
                 Some(outcome) => return outcome,
@@ -230,7 +230,7 @@ impl Executor {
     const fn may_be_accident(&self, result: &CallResult) -> bool {
         match result {
             Err(CallFailure::Dropped) => true,
-            Err(CallFailure::Unreadable(_)) => self.app.has_failed_on_reuse(),
+            Err(CallFailure::Unreadable(_)) => self.lifecycle.app.has_failed_on_reuse(),
             _ => false,
         }
     }
@@ -245,12 +245,16 @@ impl Executor {
         result: CallResult,
     ) -> Option<Outcome> {
         let result = result.map(|it| interposed(it, &*self.interposer));
-        if let Some((drift, telemetry)) = self.app.drift_of(ordinal).zip(self.telemetry.as_ref()) {
-            telemetry.note_drift(item.place.sequence.0, item.place.index, drift);
+        if let Some(drift) = self.lifecycle.app.drift_of(ordinal) {
+            self.telemetry
+                .note_drift(item.place.sequence.0, item.place.index, drift);
         }
-        match self.app.answer(item, base, ordinal, result) {
+        match self.lifecycle.app.answer(item, base, ordinal, result) {
             Ok(answer) => {
-                if self.app.kind() == StateKind::Durable && is_write(item) && is_failure(&answer) {
+                if self.lifecycle.app.kind() == StateKind::Durable
+                    && is_write(item)
+                    && is_failure(&answer)
+                {
                     self.lifecycle.note_failed_write(ordinal);
                 }
                 self.lifecycle.set_applied(instance, ordinal);
@@ -268,12 +272,12 @@ impl Executor {
                 }
                 let safe = is_safe(&item.request.method);
                 self.lifecycle
-                    .call_failed(&mut self.app, instance, ordinal, safe, &failure)
+                    .call_failed(instance, ordinal, safe, &failure)
                     .await;
                 let is_lost = match failure {
                     // A stateless app can neither undo a write, nor recognize a second attempt.
                     CallFailure::OnReuse | CallFailure::WithoutOutcome => {
-                        !safe && self.app.kind() == StateKind::None
+                        !safe && self.lifecycle.app.kind() == StateKind::None
                     }
                     _ => matches!(failure, CallFailure::TimedOut),
                 };
@@ -289,22 +293,19 @@ impl Executor {
         items: &[ExecutionItem],
     ) -> Vec<Outcome> {
         let first = items.iter().find_map(ordinal).unwrap_or_default();
-        let Some(instance) = self.lifecycle.bring_to(&mut self.app, first).await else {
+        let Some(instance) = self.lifecycle.bring_to(first).await else {
             return vec![None; items.len()];
         };
         let occasion = Occasion::of(execution, &*self.history);
-        let calls = self
-            .app
-            .call_together(execution, items, &instance, occasion);
-        let results = calls.await;
+        let app = &self.lifecycle.app;
+        let results = app
+            .call_together(execution, items, &instance, occasion)
+            .await;
         let mut outcomes = Vec::with_capacity(items.len());
         for (item, result) in items.iter().zip(results) {
             let number = ordinal(item).unwrap_or_default();
-            let base = self
-                .app
-                .rules(item.place)
-                .responder
-                .admit(item.place, &item.request);
+            let rules = self.lifecycle.app.rules(item.place);
+            let base = rules.responder.admit(item.place, &item.request);
             let concluded = match (result, base) {
                 (Some(result), Ok(base)) if self.lifecycle.applied().is_some() => {
                     self.conclude(item, &base, instance.clone(), number, result)

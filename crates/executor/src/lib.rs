@@ -4,9 +4,8 @@
 //! because the response was lost in a crash or came too late, is reported as lost and never
 //! guessed. The other replicas settle it, and an app whose state is in doubt is rebuilt first.
 //!
-//! `Caller` talks to the app, `Lifecycle` tracks the app's state and rebuilds it with the help of
-//! `Replayer`, and `SnapshotSchedule` takes snapshots. Each of them uses only those listed before
-//! it.
+//! [`Executor`] takes batches from the driver and runs their calls. `Lifecycle` owns the app, and gives
+//! it an instance that has every earlier call. `Caller` speaks HTTP to that instance.
 
 #![allow(
     clippy::missing_errors_doc,
@@ -32,7 +31,7 @@ mod tentative;
 mod unordered_reads;
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -56,41 +55,37 @@ pub use app::outcalls::ports::Ports as UpstreamPorts;
 pub use app::output_marks::{NO_REQUEST_MARK, OUTPUT_PIPES_VARIABLE, REPLAY_MARK};
 use app::stamp::ordinal;
 pub use audit::{HandedOver, Rerun};
-use byzantine_base::config::{App, ReplayCheck};
-use byzantine_base::message::response::{AppResponse, Responder};
+use byzantine_base::config::{Behavior, Config};
+use byzantine_base::error::SidecarError;
+use byzantine_base::message::response::AppResponse;
 use byzantine_base::message::rules::RulesHistory;
 use byzantine_base::runtime::interposer::Interposer;
 use byzantine_base::telemetry::Telemetry;
 use byzantine_config::Connections;
 use byzantine_consensus::{Execution, Sequence};
-use byzantine_proof::Chain;
 use byzantine_recovery::differences::Event;
 use byzantine_store::blobs::BlobStore;
 use byzantine_store::disk_space::DiskMonitor;
+use byzantine_store::restart_record;
 use byzantine_store::serving_record::ServingRecord;
 use byzantine_store::snapshots::Snapshots;
-use byzantine_store::versions::{IDLE_RECORD, REUSE_ENDED};
+use byzantine_store::versions::{self, INSTANCE_RECORD, OUTCOMES, REUSE_ENDED};
 use byzantine_submission::outcalls::OutcallExchange;
-use byzantine_submission::voids::VoidView;
-use byzantine_submission::{AppHealth, ExecutorPort, History};
+use byzantine_submission::reads::AppRead;
+use byzantine_submission::{ExecutorPort, History};
 use determinism::Inputs;
 pub use doctor::{SoloApp, SoloFailure, SoloOutcall, SoloResponse};
 use history_notice::HistoryNotice;
 use lifecycle::Lifecycle;
 pub use lifecycle::backoff::RebuildBackoff;
-use lifecycle::data_marks::{DataMarks, EarlyMark};
-use lifecycle::idle_record::IdleRecord;
-use lifecycle::outvoted::Doubts;
-pub use lifecycle::restart_points::{Placement, RestartPoints};
+use lifecycle::directory::Directory;
 pub use lifecycle::served_record::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
 use outcome_log::OutcomeLog;
-pub use readers::ReaderParts;
-use replay::{Replayer, Voids};
+use readers::Readers;
+use replay::Replayer;
 use snapshots::SnapshotSchedule;
 pub use switch::{Switching, has_own_keys};
-pub use tentative::Tentative;
-use tokio::sync::watch;
-use unordered_reads::ReadQueue;
+use tentative::Tentative;
 
 use crate::switch_role::Roles;
 
@@ -103,52 +98,81 @@ pub fn plain_response(bytes: &[u8], is_head: bool) -> Option<(AppResponse, bool)
 
 /// What an executor is made of.
 pub struct ExecutorParts {
-    /// Its two ends to the driver.
+    /// The sidecar's configuration.
+    pub config: Arc<Config>,
+    /// The behavior version with which the service was created.
+    pub behavior: Behavior,
+    /// The HTTP rules of each configuration.
+    pub rules: Arc<RulesHistory>,
+    /// Its channels.
     pub port: ExecutorPort,
     /// Every call ever handed over, as far back as it is kept.
     pub history: Arc<dyn History>,
-    /// Snapshots of the app's state; none are made without `app.state.snapshotPath`.
+    /// The last batch and the last call in the ledger, up to which the app is brought at startup.
+    pub tip: (Sequence, u64),
+    /// The snapshots of this app version.
     pub snapshots: Arc<Snapshots>,
     /// Long bodies of requests and answers.
     pub blobs: Arc<BlobStore>,
     /// How full the disk is.
-    pub room: Arc<DiskMonitor>,
-    /// `consensus.checkpointInterval`.
-    pub checkpoint_interval: u64,
-    /// Makes answers of responses.
-    pub responder: Responder,
-    /// The app.
-    pub app: App,
-    /// What it takes for time and randomness.
-    pub inputs: Inputs,
-    /// What the app sees as `Host`: `<name>.<namespace>`.
-    pub host: String,
-    /// The largest response body in bytes; the responder's rules have the same value.
-    pub max_body_bytes: usize,
-    /// A file of the executor's own, in the sidecar's data directory: which start of the app was
-    /// used last.
-    pub instance_record: PathBuf,
-    /// The file with the outcomes of batches that are not certified yet.
-    pub outcome_log: PathBuf,
-    /// The file with the calls that replays skip.
-    pub left_out: PathBuf,
+    pub disk: Arc<DiskMonitor>,
+    /// Receives metrics, and why an answer may be outvoted.
+    pub telemetry: Arc<Telemetry>,
+    /// Present for a `Directory` app.
+    pub main: Option<Arc<MainProcess>>,
+    /// Where the app makes its outcalls, and where their records arrive.
+    pub upstreams: Option<(UpstreamPorts, Arc<OutcallExchange>)>,
+    /// Without it, the app executes every batch.
+    pub switching: Option<Switching>,
     /// How long the app may take for one call before its state counts as unknown: [`LATE_TIMEOUT`].
     pub late_timeout: Duration,
-    /// Where the app's health is announced.
-    pub health: watch::Sender<AppHealth>,
     /// Alters the app's responses in tests; honest otherwise.
     pub interposer: Arc<dyn Interposer>,
-    /// Told how long each call took.
-    pub observer: Box<dyn Fn(Duration) + Send + Sync>,
+}
+
+impl ExecutorParts {
+    fn caller(&mut self, inputs: Inputs, records: &Path) -> Caller {
+        let (app, first) = (&self.config.app, self.rules.at(Sequence(0)));
+        let (host, responder) = (first.host.clone(), first.responder.clone());
+        let client = AppClient::new(app.address.clone(), host, responder.clone(), app.timeout);
+        client.follow(Arc::clone(&self.rules));
+        if self.config.connections == Connections::Reuse {
+            client.reuse().declare(Some(records.join(REUSE_ENDED)));
+        }
+        let telemetry = Arc::clone(&self.telemetry);
+        let mut caller = Caller::new(CallerParts {
+            instances: Instances::of(app, records.join(INSTANCE_RECORD)),
+            app: app.clone(),
+            client,
+            inputs,
+            responder,
+            blobs: Arc::clone(&self.blobs),
+            observer: Box::new(move |took| telemetry.metrics().app_roundtrip(took)),
+            late_timeout: self.late_timeout,
+        });
+        if let Some(main) = self.main.take() {
+            caller.instances().set_main(main);
+            *caller.serving() = ServingRecord::open(&self.config.data, app.label());
+        }
+        if let Some((ports, exchange)) = self.upstreams.take() {
+            let records = Records::Replica(exchange, Arc::clone(&self.history));
+            let log = OutcallLog {
+                records,
+                blobs: Arc::clone(&self.blobs),
+            };
+            let (waiting, telemetry) = (caller.inputs().upstreams(), Arc::clone(&self.telemetry));
+            *caller.outcalls() = Some(Outcalls::new(ports, waiting, log, Some(telemetry)));
+        }
+        caller
+    }
 }
 
 /// The executor of one replica.
 pub struct Executor {
     port: ExecutorPort,
-    unordered_reads: ReadQueue,
-    app: Caller,
+    /// The unordered reads that wait for earlier calls. The consensus core limits their number.
+    unordered_reads: Vec<AppRead>,
     lifecycle: Lifecycle,
-    early_mark: EarlyMark,
     snapshots: SnapshotSchedule,
     history: Arc<dyn History>,
     history_notice: HistoryNotice,
@@ -160,181 +184,63 @@ pub struct Executor {
     switching: Option<Switching>,
     /// Without it, the app gets only committed batches.
     tentative: Option<Tentative>,
-    /// Without it, nobody learns why an answer may be outvoted.
-    telemetry: Option<Arc<Telemetry>>,
+    telemetry: Arc<Telemetry>,
 }
 
 impl Executor {
-    /// An executor that has not looked at the app yet.
-    pub fn new(parts: ExecutorParts) -> Self {
-        let idle = IdleRecord::open(parts.instance_record.with_file_name(IDLE_RECORD));
-        let kind = parts.app.state.kind;
-        let marks = DataMarks::open(&parts.left_out.with_file_name("."), kind);
-        let doubts = Doubts::open(&parts.left_out);
-        let replayer = Replayer::new(
-            Arc::clone(&parts.history),
-            Arc::clone(&parts.blobs),
+    /// An executor that has not looked at the app yet. `inputs` give the app its time and randomness.
+    pub fn new(mut parts: ExecutorParts, inputs: Inputs) -> Result<Self, SidecarError> {
+        let config = Arc::clone(&parts.config);
+        let records = versions::directory(&config.data, config.app.label());
+        let mut app = parts.caller(inputs, &records);
+        let directory = match (
+            restart_record::settings(&config)?,
+            parts.snapshots.directories(),
+        ) {
+            (Some(settings), Some(store)) => {
+                let readers = Readers::open(&parts, store, &mut app)?;
+                Some(Directory::open(&settings, store, readers, &parts)?)
+            }
+            _ => None,
+        };
+        let health = Health::new(parts.port.health.clone()).naming(app.client());
+        let stores = (
+            Replayer::new(&parts, &records),
             Arc::clone(&parts.snapshots),
-            kind,
-            parts.left_out,
         );
-        let client = AppClient::new(
-            parts.app.address.clone(),
-            parts.host,
-            parts.responder.clone(),
-            parts.app.timeout,
-        );
-        let health = Health::new(parts.health).naming(&client);
-        let history_notice = HistoryNotice::new(&parts.app);
-        let app = Caller::new(CallerParts {
-            instances: Instances::of(&parts.app, parts.instance_record),
-            app: parts.app,
-            client,
-            inputs: parts.inputs,
-            responder: parts.responder,
-            blobs: Arc::clone(&parts.blobs),
-            observer: parts.observer,
-            late_timeout: parts.late_timeout,
-        });
-        let snapshots = Arc::clone(&parts.snapshots);
-        Self {
-            port: parts.port,
-            unordered_reads: ReadQueue::default(),
-            app,
-            early_mark: marks.early_mark(),
-            lifecycle: Lifecycle::new(kind, health, replayer, snapshots, idle, (marks, doubts)),
-            snapshots: SnapshotSchedule::new(
-                parts.snapshots,
-                Arc::clone(&parts.room),
-                parts.checkpoint_interval,
-            ),
-            history: parts.history,
+        let mut history_notice = HistoryNotice::new(&config.app);
+        history_notice.note(parts.tip.1);
+        let (offers, metrics) = (parts.port.offers.take(), parts.telemetry.metrics());
+        Ok(Self {
+            lifecycle: Lifecycle::new((app, health), stores, directory, &records, parts.tip),
+            snapshots: SnapshotSchedule::new(&parts),
+            tentative: offers.map(|offers| Tentative::new(offers, metrics)),
+            unordered_reads: Vec::new(),
+            outcome_log: records.join(OUTCOMES),
             history_notice,
+            port: parts.port,
+            history: parts.history,
             blobs: parts.blobs,
-            disk: parts.room,
+            disk: parts.disk,
             interposer: parts.interposer,
-            outcome_log: parts.outcome_log,
-            switching: None,
-            tentative: None,
-            telemetry: None,
-        }
-    }
-
-    /// Executes each batch under the HTTP rules of its configuration.
-    #[must_use]
-    pub fn following(self, rules: Arc<RulesHistory>) -> Self {
-        self.app.client().follow(rules);
-        self
-    }
-
-    /// Names the last batch in the ledger. The app is brought up to there at startup, instead of
-    /// with the first new batch.
-    #[must_use]
-    pub fn starting_after(mut self, last: Sequence) -> Self {
-        self.lifecycle.set_executing(last);
-        self.snapshots.start_after(last);
-        self
-    }
-
-    /// Names the last call in the ledger, by which the progress of the first replay is measured.
-    #[must_use]
-    pub fn with_last_call(mut self, due: u64) -> Self {
-        self.lifecycle.set_due(due);
-        self.lifecycle.recall_outvoted(due);
-        self.history_notice.note(due);
-        self
-    }
-
-    /// Lets the executor stop and start a `Directory` app, which needs this.
-    #[must_use]
-    pub fn with_restart_points(mut self, points: Option<(RestartPoints, ServingRecord)>) -> Self {
-        if let Some((points, record)) = points {
-            *self.app.serving() = record;
-            self.lifecycle.set_restart_points(points);
-        }
-        self
-    }
-
-    /// Names the main process of a `Directory` app.
-    #[must_use]
-    pub fn with_main_process(self, main: Option<Arc<MainProcess>>) -> Self {
-        if let Some(main) = main {
-            self.app.instances().set_main(main);
-        }
-        self
-    }
-
-    /// Lets the executor take part in switches of the app's version.
-    #[must_use]
-    pub fn with_switching(mut self, switching: Switching) -> Self {
-        self.switching = Some(switching);
-        self
-    }
-
-    /// Lets the executor count the votes for void calls, and publish the calls that this replica
-    /// would vote to void.
-    #[must_use]
-    pub fn voiding(mut self, chain: watch::Receiver<Chain>, view: watch::Sender<VoidView>) -> Self {
-        self.lifecycle.follow_votes(Voids::new(chain, view));
-        self
-    }
-
-    /// Overrides what a replayed write with another response leads to.
-    #[must_use]
-    pub fn checking_replays(mut self, mode: Option<ReplayCheck>) -> Self {
-        if let Some(mode) = mode {
-            self.lifecycle.set_replay_check(mode);
-        }
-        self
-    }
-
-    /// Lets the calls of a batch share a connection, if `connections` says so.
-    #[must_use]
-    pub fn connecting(self, connections: Connections) -> Self {
-        if connections == Connections::Reuse {
-            let record = self.outcome_log.with_file_name(REUSE_ENDED);
-            self.app.client().reuse().declare(Some(record));
-        }
-        self
-    }
-
-    /// Only reports it if a replayed POST to one of these paths gives another response.
-    #[must_use]
-    pub fn reading_at(mut self, paths: byzantine_config::ReadPaths) -> Self {
-        self.lifecycle.set_read_paths(paths);
-        self
-    }
-
-    /// Tells of the calls in which the app has seen something of its machine.
-    #[must_use]
-    pub fn reporting_to(mut self, telemetry: Arc<Telemetry>) -> Self {
-        self.telemetry = Some(telemetry);
-        self
-    }
-
-    /// Answers the outcalls at these ports from the log. Call it after `reporting_to`.
-    #[must_use]
-    pub fn calling_out(mut self, ports: Option<(UpstreamPorts, Arc<OutcallExchange>)>) -> Self {
-        if let Some((ports, exchange)) = ports {
-            let log = OutcallLog {
-                records: Records::Replica(exchange, Arc::clone(&self.history)),
-                blobs: Arc::clone(&self.blobs),
-            };
-            let waiting = self.app.inputs().upstreams();
-            *self.app.outcalls() = Some(Outcalls::new(ports, waiting, log, self.telemetry.clone()));
-        }
-        self
+            switching: parts.switching,
+            telemetry: parts.telemetry,
+        })
     }
 
     fn set_live(&mut self, batch: Option<&Execution>) {
-        if let Some(outcalls) = self.app.outcalls() {
+        if let Some(outcalls) = self.lifecycle.app.outcalls() {
             outcalls.set_live(batch);
         }
     }
 
     /// Runs until the driver stops, or the disk fails: nothing may be executed unnoted.
     pub async fn run(mut self) {
-        let marking = self.early_mark.clone().follow(self.port.diverged.clone());
+        let marking = self
+            .lifecycle
+            .marks()
+            .early_mark()
+            .follow(self.port.diverged.clone());
         let stopped = tokio::select! {
             biased;
             never = marking => match never {},
@@ -362,7 +268,7 @@ impl Executor {
     /// Executes batches until the driver stops, beginning with `first` if there is one.
     async fn serve(&mut self, first: Option<Execution>, log: &mut OutcomeLog) -> io::Result<()> {
         if self.lifecycle.applied().is_none() {
-            self.lifecycle.bring_up_to_date(&mut self.app).await;
+            self.lifecycle.bring_up_to_date().await;
         }
         if let Some(execution) = first
             && !self.take(execution, log).await?
@@ -370,20 +276,20 @@ impl Executor {
             return Ok(());
         }
         let mut roles = self.roles();
-        let mut checks = tokio::time::interval(self.app.instances().check_interval());
+        let mut checks = tokio::time::interval(self.lifecycle.app.instances().check_interval());
         checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             let is_idle = self.port.executions.is_empty();
             if is_idle {
-                self.lifecycle.catch_up(&mut self.app).await;
+                self.lifecycle.catch_up().await;
                 self.tend_readers().await;
             }
             self.serve_unordered_reads().await;
             if is_idle {
-                self.lifecycle.begin_idle(&self.app)?;
+                self.lifecycle.begin_idle()?;
             }
             tokio::select! {
-                Some(()) = self.unordered_reads.arrival() => {}
+                Some(read) = self.port.reads.recv() => self.unordered_reads.push(read),
                 execution = self.port.executions.recv() => {
                     let Some(execution) = execution else { return Ok(()) };
                     self.serve_unordered_reads().await;
@@ -400,9 +306,9 @@ impl Executor {
                 }
                 Some(()) = async { roles.as_mut()?.changed().await; Some(()) } => checks.reset_immediately(),
                 _ = checks.tick() => if !self.is_resting() {
-                    self.lifecycle.check_app(&mut self.app).await;
-                    self.lifecycle.publish_void_view(&self.app).await;
-                    self.snapshots.while_idle(&mut self.lifecycle, &mut self.app).await;
+                    self.lifecycle.check_app().await;
+                    self.lifecycle.publish_void_view().await;
+                    self.snapshots.while_idle(&mut self.lifecycle).await;
                     self.hand_over_if_asked().await;
                 }
             }
@@ -417,20 +323,16 @@ impl Executor {
             return Ok(true);
         }
         let sequence = execution.sequence;
-        self.lifecycle.review_differences(&mut self.app).await;
-        self.lifecycle.count_votes(&mut self.app, &execution).await;
-        self.snapshots
-            .before(&execution, &mut self.lifecycle, &mut self.app)
-            .await;
-        self.lifecycle.set_executing(sequence);
-        self.lifecycle.observe(&execution);
+        self.lifecycle.review_differences().await;
+        self.lifecycle.count_votes(&execution).await;
+        self.snapshots.before(&execution, &mut self.lifecycle).await;
+        self.lifecycle.begin_batch(&execution);
         let last_call = execution.items.iter().rev().find_map(ordinal);
         let mut outcomes = None;
         if let Some(recorded) = &execution.recorded {
             let inherited = self.lifecycle.inherited_writes(&execution);
             self.lifecycle.note_inherited(sequence, inherited, recorded);
         } else {
-            self.lifecycle.end_startup();
             let first_call = execution.items.iter().find_map(ordinal);
             let live = first_call.filter(|_| !self.history.was_fetched(sequence));
             let was_usable = !self.lifecycle.is_halted();
@@ -471,7 +373,7 @@ impl Executor {
     async fn note_divergence(&mut self) {
         let diverged = *self.port.diverged.borrow_and_update();
         if let Some(sequence) = diverged {
-            self.lifecycle.diverged(&mut self.app, sequence).await;
+            self.lifecycle.diverged(sequence).await;
         }
     }
 }

@@ -67,22 +67,6 @@ pub(crate) struct Readers {
     telemetry: Arc<Telemetry>,
 }
 
-/// What the readers work with, besides the main process's settings.
-pub struct ReaderParts<'a> {
-    /// The service's settings for readers.
-    pub settings: &'a byzantine_config::Readers,
-    /// The last sequence in which only the answers of readers were not the certified ones.
-    pub outvoted: watch::Receiver<Option<Sequence>>,
-    /// Publishes which sockets the readers have used.
-    pub sockets: watch::Sender<ReaderSockets>,
-    /// The directories of the app's state.
-    pub roots: Vec<PathBuf>,
-    /// Shows their warnings.
-    pub store: Arc<DirectorySnapshots>,
-    /// Receives the metrics about readers.
-    pub telemetry: Arc<Telemetry>,
-}
-
 /// Consecutive calls for readers.
 #[derive(Clone, Copy)]
 pub(super) struct Reads<'a> {
@@ -94,25 +78,41 @@ pub(super) struct Reads<'a> {
 }
 
 impl Readers {
-    /// Listens for their supervisors, and lays out what they start with.
-    pub(super) fn open(parts: ReaderParts<'_>, main: &Caller) -> Result<Self, SidecarError> {
-        let open = |it| Process::open(it, main, Arc::clone(&parts.telemetry));
-        let processes = parts.settings.processes.iter().map(open);
-        Ok(Self {
-            processes: processes.collect::<Result<_, _>>()?,
+    /// Listens for their supervisors, and lays out what they start with. `None` if the app has no readers.
+    pub(super) fn open(
+        parts: &crate::ExecutorParts,
+        store: &Arc<DirectorySnapshots>,
+        main: &mut Caller,
+    ) -> Result<Option<Self>, SidecarError> {
+        let (Some(settings), Some(port)) = (&parts.config.readers, &parts.port.readers) else {
+            return Ok(None);
+        };
+        main.leave_to_readers(settings.paths.clone());
+        let open = |reader| Process::open(reader, main, Arc::clone(&parts.telemetry));
+        let roots = parts
+            .config
+            .directory
+            .iter()
+            .flat_map(|directory| &directory.roots);
+        Ok(Some(Self {
+            processes: settings
+                .processes
+                .iter()
+                .map(open)
+                .collect::<Result<_, _>>()?,
             freshness: Freshness::default(),
-            outvoted: parts.outvoted,
+            outvoted: port.outvoted.subscribe(),
             served: Sequence(0),
             blame: Blame::default(),
-            roots: parts.roots,
+            roots: roots.map(|root| root.path.clone()).collect(),
             is_separate: main.separates_readers(Sequence(u64::MAX)),
-            sockets: parts.sockets,
+            sockets: port.sockets.clone(),
             usual_start: Duration::ZERO,
             waited: Duration::ZERO,
             has_run: false,
-            store: parts.store,
-            telemetry: parts.telemetry,
-        })
+            store: Arc::clone(store),
+            telemetry: Arc::clone(&parts.telemetry),
+        }))
     }
 
     /// Ends all of them, before the main process stops or its files are replaced.

@@ -9,12 +9,12 @@ mod voids;
 mod waiting;
 
 use std::ops::Range;
-use std::path::PathBuf;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_base::config::StateKind;
 use byzantine_base::config::limits::REPLAYED_BATCHES;
+use byzantine_base::config::{ReplayCheck, StateKind};
 use byzantine_base::error::LedgerError;
 use byzantine_base::message::legacy::migrated::migrated_base;
 use byzantine_base::message::void_vote::is_vote;
@@ -31,15 +31,15 @@ use byzantine_recovery::replay::{
 use byzantine_store::blobs::BlobStore;
 use byzantine_store::ledger::History;
 use byzantine_store::snapshots::{Snapshots, Stored};
+use byzantine_store::versions::LEFT_OUT;
 use byzantine_store::void_log::position;
 use check::{Expected, Finding, certified, difference, is_failure, is_write};
 use declared::Declared;
 use markers::Markers;
 use tokio::time::Instant;
-pub(super) use voids::Voids;
+use voids::Voids;
 pub(super) use waiting::Waited;
 
-use super::app::app_state::AppState;
 use super::app::caller::{Caller, OrderedCall};
 use super::app::failure::{CallFailure, ReplayError};
 use super::app::health::Health;
@@ -75,8 +75,7 @@ pub(super) struct Replayer {
     markers: Markers,
     /// The differences of the running instance that have not stopped it.
     differences: Option<ReplayDifferences>,
-    /// Without it, no call is void.
-    voids: Option<Voids>,
+    voids: Voids,
     read_paths: ReadPaths,
     /// Whether one of the differences is at such a path.
     has_declared_difference: bool,
@@ -88,7 +87,8 @@ pub(super) struct Replayer {
 pub(super) struct Replay<'a> {
     pub(super) app: &'a mut Caller,
     pub(super) instance: &'a Instance,
-    pub(super) state: &'a mut AppState,
+    /// Told of each call that the app has got, or does without.
+    pub(super) passed: &'a mut (dyn FnMut(u64) + Send + Sync),
     pub(super) health: &'a mut Health,
     pub(super) calls: Range<u64>,
     /// Later batches have been handed over, but it is not their turn yet.
@@ -106,33 +106,30 @@ struct Replayed<'a> {
 }
 
 impl Replayer {
-    /// `skipped` is the file of the skipped calls.
-    pub(super) fn new(
-        history: Arc<dyn History>,
-        blobs: Arc<BlobStore>,
-        snapshots: Arc<Snapshots>,
-        kind: StateKind,
-        skipped: PathBuf,
-    ) -> Self {
-        let markers = Markers::new(skipped);
+    /// `records` is the directory of this app version.
+    pub(super) fn new(parts: &crate::ExecutorParts, records: &Path) -> Self {
+        let (markers, kind) = (
+            Markers::new(records.join(LEFT_OUT)),
+            parts.config.app.state.kind,
+        );
+        let mut planner = Planner::new(!kind.is_replayed(), markers.skipped());
+        if let Some(check) = parts.config.replay_check() {
+            planner.set_strict(check == ReplayCheck::Strict);
+        }
         Self {
-            history,
-            blobs,
-            snapshots,
+            history: Arc::clone(&parts.history),
+            blobs: Arc::clone(&parts.blobs),
+            snapshots: Arc::clone(&parts.snapshots),
             kind,
-            planner: Planner::new(!kind.is_replayed(), markers.skipped()),
+            planner,
             began: Instant::now(),
             markers,
             differences: None,
-            voids: None,
-            read_paths: ReadPaths::default(),
+            voids: Voids::new(parts.port.chain.clone(), parts.port.voids.clone()),
+            read_paths: parts.config.read_paths.clone(),
             has_declared_difference: false,
             owed: u64::MAX,
         }
-    }
-
-    pub(super) fn set_read_paths(&mut self, paths: ReadPaths) {
-        self.read_paths = paths;
     }
 
     /// Rule 92: an app that gives another response to a later write only counts as outvoted.
@@ -197,7 +194,7 @@ impl Replayer {
         self.markers.clear_mismatch();
     }
 
-    /// Sends the calls, and records in the state how far that went.
+    /// Sends the calls.
     pub(super) async fn run(&mut self, mut replay: Replay<'_>) -> Result<(), ReplayError> {
         self.observe(Event::Replaying);
         if replay.calls.is_empty() {
@@ -239,7 +236,7 @@ impl Replayer {
             if replay.app.is_for_reader(item) {
                 let missed = differences::Event::Missed(ordinal);
                 self.snapshots.differences().tell(missed);
-                replay.state.set_applied(replay.instance.clone(), ordinal);
+                (replay.passed)(ordinal);
                 self.pause_after(replay, item, ordinal).await?;
                 continue;
             }
@@ -264,7 +261,7 @@ impl Replayer {
                     None => self.replay_call(replay, call).await?,
                 }
             }
-            replay.state.set_applied(replay.instance.clone(), ordinal);
+            (replay.passed)(ordinal);
             self.pause_after(replay, item, ordinal).await?;
         }
         Ok(())
@@ -283,10 +280,10 @@ impl Replayer {
     /// Asks the planner whether the app gets this call.
     fn sends(&mut self, health: &mut Health, call: Replayed<'_>) -> Result<bool, ReplayError> {
         let OrderedCall { item, ordinal, .. } = call.ordered;
-        let (snapshots, counts_votes) = (Arc::clone(&self.snapshots), self.voids.is_some());
+        let snapshots = Arc::clone(&self.snapshots);
         // A replica that loads a snapshot with the write would keep it.
         let is_older = |it: &Stored| it.manifest.ordinal < ordinal;
-        let may_be_voided = || counts_votes && snapshots.newest_first().iter().all(is_older);
+        let may_be_voided = || snapshots.newest_first().iter().all(is_older);
         let step = self.plan(|it| it.next(&call.planned, may_be_voided));
         match step {
             Step::Stop(harm, remedy) => {

@@ -32,21 +32,14 @@ pub(super) struct SnapshotSchedule {
 }
 
 impl SnapshotSchedule {
-    pub(super) const fn new(
-        snapshots: Arc<Snapshots>,
-        disk: Arc<DiskMonitor>,
-        checkpoint_interval: u64,
-    ) -> Self {
+    pub(super) fn new(parts: &crate::ExecutorParts) -> Self {
+        let checkpoint_interval = parts.config.consensus.checkpoint_interval;
         Self {
-            snapshots,
-            disk,
+            snapshots: Arc::clone(&parts.snapshots),
+            disk: Arc::clone(&parts.disk),
             interval: checkpoint_interval.saturating_mul(SNAPSHOT_CHECKPOINTS),
-            last_called: Sequence(0),
+            last_called: parts.tip.0,
         }
-    }
-
-    pub(super) const fn start_after(&mut self, last: Sequence) {
-        self.last_called = last;
     }
 
     /// Skips the batches up to `sequence`, which belong to another app version and need no
@@ -56,47 +49,36 @@ impl SnapshotSchedule {
     }
 
     /// Takes a snapshot if one is due before this batch.
-    pub(super) async fn before(
-        &mut self,
-        execution: &Execution,
-        lifecycle: &mut Lifecycle,
-        app: &mut Caller,
-    ) {
+    pub(super) async fn before(&mut self, execution: &Execution, lifecycle: &mut Lifecycle) {
         let Some(first) = execution.items.iter().find_map(ordinal) else {
             return;
         };
         let last = std::mem::replace(&mut self.last_called, execution.sequence);
-        if app.snapshot_path().is_none() || execution.recorded.is_some() {
+        if lifecycle.app.snapshot_path().is_none() || execution.recorded.is_some() {
             return;
         }
         let due = snapshot_due(last, execution.sequence, self.interval);
         if let Some(sequence) = due.filter(|it| !self.snapshots.is_verified_at(*it)) {
-            self.take(sequence, first, lifecycle, app).await;
+            self.take(sequence, first, lifecycle).await;
         }
     }
 
     /// Takes a snapshot while the disk is nearly full, so that all earlier bodies can be pruned.
     /// Nothing new is ordered then, so all replicas stop at the same state.
-    pub(super) async fn while_idle(&self, lifecycle: &mut Lifecycle, app: &mut Caller) {
+    pub(super) async fn while_idle(&self, lifecycle: &mut Lifecycle) {
         // The snapshot stands for the last batch, so the app must lack none of its calls.
-        let Some((_, applied)) = lifecycle.up_to_date(app) else {
+        let Some((_, applied)) = lifecycle.up_to_date() else {
             return;
         };
         let last = self.last_called;
         let covered = self.snapshots.newest().is_some_and(|newest| newest >= last);
-        if !self.disk.is_enough() && app.snapshot_path().is_some() && !covered {
-            self.take(last, applied + 1, lifecycle, app).await;
+        if !self.disk.is_enough() && lifecycle.app.snapshot_path().is_some() && !covered {
+            self.take(last, applied + 1, lifecycle).await;
         }
     }
 
-    async fn take(
-        &self,
-        sequence: Sequence,
-        next: u64,
-        lifecycle: &mut Lifecycle,
-        app: &mut Caller,
-    ) {
-        let Some(instance) = lifecycle.bring_to(app, next).await else {
+    async fn take(&self, sequence: Sequence, next: u64, lifecycle: &mut Lifecycle) {
+        let Some(instance) = lifecycle.bring_to(next).await else {
             return;
         };
         let Some(applied) = lifecycle.applied().filter(|applied| applied + 1 == next) else {
@@ -106,10 +88,18 @@ impl SnapshotSchedule {
         if self.snapshots.is_verified_at(sequence) {
             return;
         }
-        match download(&self.snapshots, app, &instance, sequence, applied).await {
+        match download(
+            &self.snapshots,
+            &lifecycle.app,
+            &instance,
+            sequence,
+            applied,
+        )
+        .await
+        {
             Ok(writer) => self.store(writer),
             Err(failure) => {
-                let path = app.snapshot_path().unwrap_or_default();
+                let path = lifecycle.app.snapshot_path().unwrap_or_default();
                 tracing::warn!(%failure, path, "the app returned no snapshot of its state");
                 let why = format!("GET {path} (app.state.snapshotPath) gave none: {failure}.");
                 self.snapshots.note_trouble(&why);

@@ -149,7 +149,7 @@ impl Executor {
             let _ = byzantine_files::write_atomically(&marker, b"");
         }
         let version = by_snapshot.then(|| roles.label());
-        if self.app.inputs().use_keys_of(version) {
+        if self.lifecycle.app.inputs().use_keys_of(version) {
             self.lifecycle.distrust_running_instance();
         }
     }
@@ -170,7 +170,7 @@ impl Executor {
         let Some(switching) = &self.switching else {
             return false;
         };
-        let mut candidate = Candidate::new(&mut self.app, &mut self.lifecycle, switching);
+        let mut candidate = Candidate::new(&mut self.lifecycle, switching);
         let mut passed = None;
         let is_open = tokio::select! {
             () = candidate.play(role) => true,

@@ -24,7 +24,7 @@ use super::determinism::Occasion;
 type Results = BTreeMap<u64, (Instance, CallResult)>;
 
 /// The executor's part in tentative execution.
-pub struct Tentative {
+pub(crate) struct Tentative {
     /// The newest batch that the core has offered.
     offers: watch::Receiver<Option<Execution>>,
     held: Option<Held<Results>>,
@@ -38,7 +38,7 @@ pub struct Tentative {
 
 impl Tentative {
     /// Takes prepared batches from `offers`, and counts used and discarded calls in `metrics`.
-    pub fn new(offers: watch::Receiver<Option<Execution>>, metrics: &Metrics) -> Self {
+    pub(super) fn new(offers: watch::Receiver<Option<Execution>>, metrics: &Metrics) -> Self {
         let [used, discarded] = metrics.tentative_executions();
         Self {
             offers,
@@ -95,13 +95,6 @@ impl Tentative {
 }
 
 impl Executor {
-    /// Lets the executor call the app for batches that have not committed.
-    #[must_use]
-    pub fn with_tentative(mut self, tentative: Option<Tentative>) -> Self {
-        self.tentative = tentative;
-        self
-    }
-
     /// Rule 57: calls the app if it has executed exactly the batches before this one.
     pub(super) async fn execute_tentatively(&mut self, execution: Execution) {
         if !self.port.executions.is_empty() {
@@ -114,8 +107,7 @@ impl Executor {
         let sequence = execution.sequence;
         let is_own = self.roles().is_none_or(|it| it.executes(sequence));
         let first = execution.items.iter().find_map(ordinal).filter(|_| is_own);
-        let Some(instance) = first.and_then(|it| self.lifecycle.ready(&self.app, sequence, it))
-        else {
+        let Some(instance) = first.and_then(|it| self.lifecycle.ready(sequence, it)) else {
             return;
         };
         let (results, calls) = self.call_tentatively(&execution, &instance).await;
@@ -141,11 +133,12 @@ impl Executor {
             && !failed
         {
             let items;
-            (items, rest) = rest.split_at(self.app.concurrent(rest).max(1));
+            (items, rest) = rest.split_at(self.lifecycle.app.concurrent(rest).max(1));
             if !self.is_call(item) {
                 continue;
             }
             let given = self
+                .lifecycle
                 .app
                 .call_together(execution, items, instance, Occasion::New)
                 .await;
@@ -164,7 +157,7 @@ impl Executor {
 
     /// Whether the item reaches the app once it has committed.
     fn is_call(&self, item: &ExecutionItem) -> bool {
-        let rules = self.app.rules(item.place);
+        let rules = self.lifecycle.app.rules(item.place);
         ordinal(item).is_some() && rules.responder.admit(item.place, &item.request).is_ok()
     }
 }

@@ -11,7 +11,6 @@ use byzantine_consensus::limits::READ_RESPONSE_BYTES;
 use byzantine_consensus::{Outcome, ReadCall};
 use byzantine_submission::reads::AppRead;
 use http_body_util::{Either, Full};
-use tokio::sync::mpsc;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::Executor;
@@ -21,54 +20,22 @@ use super::app::output_marks::Work;
 use super::app::stamp::Stamp;
 use super::lifecycle::Readiness;
 
-/// The unordered reads that have not been sent to the app yet. The consensus core limits their
-/// number.
-#[derive(Default)]
-pub(super) struct ReadQueue {
-    arrivals: Option<mpsc::Receiver<AppRead>>,
-    waiting: Vec<AppRead>,
-}
-
-impl ReadQueue {
-    /// Waits for a read to arrive; `None` if none can. No read is lost if this is canceled.
-    pub(super) async fn arrival(&mut self) -> Option<()> {
-        let read = self.arrivals.as_mut()?.recv().await?;
-        self.waiting.push(read);
-        Some(())
-    }
-
-    fn take_all(&mut self) -> Vec<AppRead> {
-        if let Some(arrivals) = &mut self.arrivals {
-            let present = (0..arrivals.len()).map_while(|_| arrivals.try_recv().ok());
-            self.waiting.extend(present);
-        }
-        std::mem::take(&mut self.waiting)
-    }
-}
-
 impl Executor {
-    /// Lets the executor serve unordered reads.
-    #[must_use]
-    pub fn with_unordered_reads(mut self, arrivals: mpsc::Receiver<AppRead>) -> Self {
-        self.unordered_reads.arrivals = Some(arrivals);
-        self
-    }
-
     /// Rules 50 and 51: runs the queued reads for which the app is in the right state. Reads that
     /// arrive meanwhile wait for the next round, so that they cannot starve batches.
     pub(super) async fn serve_unordered_reads(&mut self) {
-        for read in self.unordered_reads.take_all() {
+        let arrivals = &mut self.port.reads;
+        self.unordered_reads
+            .extend((0..arrivals.len()).map_while(|_| arrivals.try_recv().ok()));
+        for read in std::mem::take(&mut self.unordered_reads) {
             let (sequence, switching) = (read.call.place.sequence, self.switching.as_ref());
             let is_own_version = switching.is_none_or(|it| it.roles().executes(sequence));
             if !is_own_version || read.deadline <= Instant::now() {
                 read.report(None);
                 continue;
             }
-            match self
-                .lifecycle
-                .readiness(&self.app, sequence, read.call.calls)
-            {
-                Readiness::Behind => self.unordered_reads.waiting.push(read),
+            match self.lifecycle.readiness(sequence, read.call.calls) {
+                Readiness::Behind => self.unordered_reads.push(read),
                 Readiness::Unusable => read.report(None),
                 Readiness::At(instance) => self.serve_read(&read, &instance).await,
             }
@@ -78,9 +45,11 @@ impl Executor {
     /// Runs one read. If it misses its deadline, it is reported without an answer, but the app gets
     /// no other request until it has responded or exceeded `app.timeout`.
     async fn serve_read(&mut self, read: &AppRead, instance: &Instance) {
-        self.app.client().wait_until_closed().await;
-        self.app.mark(Work::UnorderedRead(read.call.place.sequence));
-        let limit = self.app.timeout();
+        self.lifecycle.app.client().wait_until_closed().await;
+        self.lifecycle
+            .app
+            .mark(Work::UnorderedRead(read.call.place.sequence));
+        let limit = self.lifecycle.app.timeout();
         let mut exchange = pin!(timeout(limit, self.read(&read.call, instance)));
         if let Ok(outcome) = timeout_at(read.deadline, &mut exchange).await {
             read.report(outcome.ok().flatten());
@@ -92,18 +61,18 @@ impl Executor {
 
     async fn read(&mut self, call: &ReadCall, instance: &Instance) -> Outcome {
         let (place, request) = (call.place, &call.request);
-        let rules = self.app.client().use_rules_at(place.sequence);
+        let rules = self.lifecycle.app.client().use_rules_at(place.sequence);
         let responder = &rules.responder;
         let base = responder.admit(place, request).ok()?;
         let stamp = Stamp::of_read(call.ticket.id, place);
         let outgoing = stamp.request(
-            self.app.inputs(),
+            self.lifecycle.app.inputs(),
             responder.rules(),
             rules.host.as_str(),
             request,
             Either::Left(Full::default()),
         )?;
-        let (client, instances) = (self.app.client(), self.app.instances());
+        let (client, instances) = (self.lifecycle.app.client(), self.lifecycle.app.instances());
         let response = client
             .read(
                 outgoing,

@@ -7,7 +7,7 @@
 //! |---|---|---|
 //! | May the app's files be replaced? | [`Member::before_replacing`] | `kept_files.rs` |
 //! | Has the replay reproduced them? | [`Member::after_replaying`] | `kept_files.rs` |
-//! | Is a restart point passed or skipped? | [`View::step`] | `skipping.rs` |
+//! | Is a restart point passed or skipped? | [`View::step_at`] | `skipping.rs` |
 //! | What follows from the administrator's orders? | [`Member::duty`] | `adoption.rs` |
 //! | What does the member say and submit? | [`Member::report`], [`Member::request`] | this one |
 //! | Has a stop of the service had its last point? | [`Member::may_stop`] | `stopping.rs` |

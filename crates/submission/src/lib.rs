@@ -406,8 +406,7 @@ fn set_apart(request: Request) -> (Request, Option<(Blob, Bytes)>) {
     (Request { body, ..request }, long)
 }
 
-/// The executor's two ends.
-#[derive(Debug)]
+/// The executor's ends of its channels to the rest of the sidecar.
 pub struct ExecutorPort {
     /// Batches to run, strictly in order. Bounded by the core's window.
     pub executions: mpsc::Receiver<Execution>,
@@ -415,6 +414,20 @@ pub struct ExecutorPort {
     pub outcomes: OutcomeSender,
     /// The last sequence where this replica's own answer was not the settled one.
     pub diverged: watch::Receiver<Option<Sequence>>,
+    /// Unordered reads.
+    pub reads: mpsc::Receiver<reads::AppRead>,
+    /// With tentative execution, the newest batch that is prepared.
+    pub offers: Option<watch::Receiver<Option<Execution>>>,
+    /// Absent without readers.
+    pub readers: Option<readers::ReaderPort>,
+    /// The configurations so far.
+    pub chain: watch::Receiver<byzantine_proof::Chain>,
+    /// Takes the app's health.
+    pub health: watch::Sender<AppHealth>,
+    /// Takes the calls that this replica would vote to void.
+    pub voids: watch::Sender<voids::VoidView>,
+    /// Takes the restart point that waits for an idle moment.
+    pub due_point: watch::Sender<Option<restart_points::DuePoint>>,
 }
 
 /// Takes outcomes back to the driver.

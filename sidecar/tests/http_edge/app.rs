@@ -9,16 +9,19 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use byzantine_base::config::Behavior;
+use byzantine_base::config::Config;
 use byzantine_base::config::{App as AppConfig, AppState, ReplayCheck, StateKind};
 use byzantine_base::message::response::Responder;
+use byzantine_base::message::rules::{HttpRules, RulesHistory};
 use byzantine_base::runtime::interposer::Honest;
+use byzantine_base::telemetry::Telemetry;
 use byzantine_config::{Connections, ReadPaths};
 use byzantine_consensus::{
     Body, Execution, ExecutionItem, Judgement, Outcome, Place, Request, Sequence, UnixMillis,
 };
 use byzantine_executor::determinism::Inputs;
 use byzantine_executor::{Executor, ExecutorParts};
-use byzantine_proof::{Digest, ResponseLeaf};
+use byzantine_proof::{Chain, Digest, ResponseLeaf};
 use byzantine_store::blobs::BlobStore;
 use byzantine_store::disk_space::DiskMonitor;
 use byzantine_store::ledger::LedgerError;
@@ -35,7 +38,7 @@ use tokio::net::TcpListener;
 use tokio::sync::{Barrier, mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 
-use crate::service::{MAX_BODY, membership, rules};
+use crate::service::{membership, rules};
 
 /// `app.timeout` in the tests of calls that exceed it. The others allow [`LATE_TIMEOUT`].
 pub(crate) const TIMEOUT: Duration = Duration::from_millis(300);
@@ -548,7 +551,6 @@ fn start_executor(
         applied_path: Some("/applied".into()),
         snapshot_path: storage.snapshot_path.clone(),
     };
-    let history: Arc<dyn History> = Arc::<Calls>::clone(&storage.calls);
     let secret = directory.join("secret");
     std::fs::write(&secret, "5".repeat(64)).unwrap();
     let app = AppConfig {
@@ -564,37 +566,69 @@ fn start_executor(
         version: None,
         state,
     };
-    let executor = Executor::new(ExecutorParts {
-        port: ExecutorPort {
-            executions: received,
-            outcomes: sender,
-            diverged: seen,
-        },
-        history,
-        snapshots: Arc::clone(&storage.snapshots),
-        blobs: Arc::new(BlobStore::open(directory.join("blobs"), |_| false).unwrap()),
-        room: Arc::clone(&storage.disk),
-        checkpoint_interval: 8,
+    let inputs = Inputs::open(&app, storage.behavior.library(app.label())).unwrap();
+    let config = serde_json::json!({
+        "membership": "", "keys": directory, "data": directory, "peers": [], "app": app,
+        "listen": {"http": address, "peer": address, "admin": address},
+        "consensus": {"checkpointInterval": 8}, "replay": replay,
+        "readPaths": storage.read_paths, "connections": storage.connections,
+    });
+    let port = ExecutorPort {
+        executions: received,
+        outcomes: sender,
+        diverged: seen,
+        reads: mpsc::channel(1).1,
+        offers: None,
+        readers: None,
+        chain: watch::channel(Chain::new(
+            membership(),
+            byzantine_test_support::http_settings(),
+        ))
+        .1,
+        health,
+        voids: watch::Sender::default(),
+        due_point: watch::Sender::default(),
+    };
+    let parts = executor_parts(
+        serde_json::from_value(config).unwrap(),
+        storage,
+        port,
+        (last, last_call),
+    );
+    let running = tokio::spawn(Executor::new(parts, inputs).unwrap().run());
+    (executions, outcomes, diverged, announced, running)
+}
+
+fn executor_parts(
+    config: Config,
+    storage: &Storage,
+    port: ExecutorPort,
+    tip: (Sequence, u64),
+) -> ExecutorParts {
+    let rules = HttpRules {
         responder: Responder::new(
             membership().service().clone(),
             rules().of_version(storage.behavior),
             [],
         ),
-        inputs: Inputs::open(&app, storage.behavior.library(app.label())).unwrap(),
-        app,
         host: "wallet.bank".into(),
-        max_body_bytes: MAX_BODY,
-        instance_record: directory.join("app-instance"),
-        outcome_log: directory.join("outcomes"),
-        left_out: directory.join("left-out"),
+        outcalls: None,
+    };
+    ExecutorParts {
+        blobs: Arc::new(BlobStore::open(config.data.join("blobs"), |_| false).unwrap()),
+        config: Arc::new(config),
+        behavior: storage.behavior,
+        rules: Arc::new(RulesHistory::new(rules)),
+        port,
+        history: Arc::<Calls>::clone(&storage.calls),
+        tip,
+        snapshots: Arc::clone(&storage.snapshots),
+        disk: Arc::clone(&storage.disk),
+        telemetry: Arc::new(Telemetry::new(&membership()).unwrap()),
+        main: None,
+        upstreams: None,
+        switching: None,
         late_timeout: LATE_TIMEOUT,
-        health,
         interposer: Arc::new(Honest),
-        observer: Box::new(|_| {}),
-    });
-    let executor = executor.starting_after(last).with_last_call(last_call);
-    let executor = executor.reading_at(storage.read_paths.clone());
-    let executor = executor.connecting(storage.connections);
-    let running = tokio::spawn(executor.checking_replays(replay).run());
-    (executions, outcomes, diverged, announced, running)
+    }
 }

@@ -11,6 +11,7 @@ use super::protocol::Protocol;
 use super::reuse::Reuse;
 
 /// The sender of [`AppHealth`].
+#[derive(Clone)]
 pub(crate) struct Health {
     sender: watch::Sender<AppHealth>,
     /// Part of every update, until the next replay from the beginning.

@@ -35,7 +35,7 @@ pub struct MainProcess {
 }
 
 impl MainProcess {
-    /// The main for a `Directory` app, with the gate closed, or `None` for any other app.
+    /// The main process of a `Directory` app, with the gate closed, or `None` for any other app.
     pub fn of(config: &Config) -> Option<Arc<Self>> {
         let directory = config.directory.as_ref()?;
         Some(Arc::new(Self {

@@ -152,8 +152,7 @@ impl Supervisor {
     }
 
     /// Starts the app. The returned instance is the current one until the app exits.
-    #[allow(clippy::unused_async, reason = "it must be called in a runtime")]
-    pub(crate) async fn start(&mut self, stopped: Stopped, instances: Arc<Instances>) -> Instance {
+    pub(crate) fn start(&mut self, stopped: Stopped, instances: Arc<Instances>) -> Instance {
         let (connection, main) = (Arc::new(stopped.0), instances.main().cloned());
         let (reporter, reports) = mpsc::channel(1);
         let instance = instances.advance();

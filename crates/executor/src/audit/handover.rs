@@ -11,7 +11,7 @@ use byzantine_store::snapshots::Snapshots;
 
 use super::Rerun;
 use crate::app::instance::Instance;
-use crate::lifecycle::restart_points::stop_ordinal;
+use crate::lifecycle::directory::stop_ordinal;
 use crate::lifecycle::upload::upload;
 use crate::snapshots::take_snapshot;
 

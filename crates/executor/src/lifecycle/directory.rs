@@ -1,27 +1,74 @@
-//! Rebuilds a `Directory` app, which the sidecar stops and starts itself.
+//! Stops a `Directory` app, takes or restores a snapshot of its files, and starts it again.
+//!
+//! A process holds caches and random numbers that it has drawn in advance, so an app that restarted
+//! on one replica alone would differ from the others. Every replica therefore restarts its app
+//! after the same calls, and a replay begins at such a restart point with the same time and key.
 //!
 //! The app's files are trusted only from a start that the sidecar asked for until the next restart
-//! point. After a crash or a divergence, the files are restored from a snapshot and the later calls
-//! are replayed.
+//! point. After a crash or a divergence, they are restored from a snapshot and the later calls are
+//! replayed. At each point, the snapshot is compared with those of the other members before the next
+//! call, and replaced if theirs prevails (rule 91).
 
+use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
 use std::time::Duration;
 
-use byzantine_base::error::LedgerError;
-use byzantine_consensus::Sequence;
+use byzantine_base::config::{ReplayCheck, StateDirectory};
+use byzantine_base::error::{LedgerError, SidecarError};
+use byzantine_base::runtime::tasks::run_blocking;
+use byzantine_base::telemetry::Telemetry;
+use byzantine_consensus::{Execution, Sequence};
+use byzantine_proof::Digest;
 use byzantine_recovery::PointCause;
-use byzantine_recovery::directory::{self, PointStep};
+use byzantine_recovery::differences::{self, Choice};
+use byzantine_recovery::directory::{self, Member, PointStep};
 use byzantine_recovery::replay::Event;
-use byzantine_store::directory_snapshots::RestartPoint;
+use byzantine_store::directory_snapshots::{
+    DirectorySnapshots, PointState, RestartPoint, Shutdown, Topic,
+};
+use byzantine_store::snapshots::Snapshots;
 use tokio::time::Instant;
 
-use super::tracker::Tracker;
-use crate::app::app_state::AppState;
-use crate::app::caller::Caller;
+use super::Lifecycle;
+use super::backoff::RebuildBackoff;
+use super::phase::Phase;
+use super::placement::Placement;
+use super::stops::{Occasion, Stops, Verdict};
+use crate::ExecutorParts;
+use crate::app::command::CommandFiles;
 use crate::app::failure::ReplayError;
+use crate::app::health::Health;
 use crate::app::instance::Instance;
 use crate::app::probe::LONGEST_PAUSE;
-use crate::lifecycle::backoff::RebuildBackoff;
-use crate::lifecycle::restart_points::{Checked, RestartPoints, StopFailure};
+use crate::app::stamp::ordinal;
+use crate::app::supervisor::{Ending, Stopped, Supervisor};
+use crate::readers::Readers;
+
+/// How often an app may exit during its start before it counts as failed.
+pub(crate) const MAX_STARTS: usize = 3;
+
+/// How long a replica stays ready while its app starts at a restart point. All replicas pause
+/// together, and a load balancer must keep sending them requests, which wait.
+const READY_WHILE_STARTING: Duration = Duration::from_mins(1);
+
+/// The pause before a failed restore, or a stop whose outcome was not recorded, is tried again.
+pub(super) const RESTORE_PAUSE: Duration = Duration::from_secs(2);
+
+/// Why the app must be rebuilt after a stop.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum StopFailure {
+    /// The app exited by itself, perhaps because of its last call.
+    Crashed,
+    /// The app was stopped, but left no usable files or did not start again.
+    Unusable,
+}
+
+/// The ordinal that selects the random numbers for a stop after `call`. A handover may directly
+/// follow a restart point after the same call (`is_repeated`), and must not reuse the numbers of
+/// that stop.
+pub(crate) const fn stop_ordinal(call: u64, is_repeated: bool) -> u64 {
+    if is_repeated { u64::MAX - call } else { call }
+}
 
 /// The pause before an app that has failed to start is tried again. Its kept files can be adopted
 /// meanwhile.
@@ -30,191 +77,190 @@ const START_PAUSE: Duration = Duration::from_secs(10);
 const DOES_NOT_START: &str = "The app exits at each start on its restored files, so its replay cannot \
     begin. Next: see its log, and correct it.";
 
-const OFFERED: &str = "The app was stopped in order by `byz recover --from-files`, and its files are \
-    kept.";
+/// The interval at which the members' reports are polled.
+const REPORT_POLL: Duration = Duration::from_millis(5);
 
-pub(super) struct Directory {
-    points: RestartPoints,
+/// How long the next call waits for a snapshot with common modification times.
+const TIMES_WAIT: Duration = Duration::from_secs(5);
+
+const WAITING: &str = "The app's files differ from those of other replicas, which replace them.";
+
+/// What the lifecycle has only for a `Directory` app.
+pub(crate) struct Directory {
+    pub(super) supervisor: Supervisor,
+    pub(super) command_files: CommandFiles,
+    /// They run only while the main process does.
+    pub(super) readers: Option<Readers>,
+    pub(super) stops: Stops,
+    pub(super) store: Arc<DirectorySnapshots>,
+    pub(super) report: Arc<Snapshots>,
+    telemetry: Arc<Telemetry>,
+    /// Finds the next restart point, counting from the running app's start or from the last skipped
+    /// point after it.
+    pub(super) placement: Placement,
+    /// The last call before the start of the running app.
+    pub(super) started_after: u64,
+    /// The sequence of the restart point at which the running app started.
+    pub(super) started_in: Option<Sequence>,
+    /// Whether a write that differs stops a replay.
+    pub(super) is_replay_strict: bool,
+    /// The call after which the running app's files are compared with the kept files.
+    pub(super) compare_after: Option<u64>,
+    /// The last call and the digest of the last snapshot that this replica took itself.
+    pub(super) captured: Option<(u64, Digest)>,
     rebuilds: RebuildBackoff,
     /// How often the app has fallen back to a certified snapshot since its last successful rebuild.
     fallbacks: u32,
-    /// Whether the running replay has asked the peers for a snapshot because a request's body is
-    /// missing.
+    /// Whether the running replay has asked the peers for a snapshot because a request's body is missing.
     wants_snapshot: bool,
     /// Whether the last replay has differed.
-    has_differed: bool,
+    pub(super) has_differed: bool,
     /// Whether a replay has differed since the app served last.
-    is_muted: bool,
+    pub(super) is_muted: bool,
     /// When to try again to start an app that has failed to start.
     next_start: Option<Instant>,
 }
 
-impl Directory {
-    pub(super) fn new(points: RestartPoints) -> Self {
-        Self {
-            points,
-            rebuilds: RebuildBackoff::default(),
-            fallbacks: 0,
-            wants_snapshot: false,
-            has_differed: false,
-            is_muted: false,
-            next_start: None,
+/// The [`Directory`] if the app has that state type. Dereferencing it asserts that.
+pub(super) struct OnlyDirectory(pub(super) Option<Directory>);
+
+impl OnlyDirectory {
+    pub(super) const fn get(&self) -> Option<&Directory> {
+        self.0.as_ref()
+    }
+}
+
+impl Deref for OnlyDirectory {
+    type Target = Directory;
+
+    fn deref(&self) -> &Directory {
+        self.get().expect("the app has the state type Directory")
+    }
+}
+
+impl DerefMut for OnlyDirectory {
+    fn deref_mut(&mut self) -> &mut Directory {
+        self.0
+            .as_mut()
+            .expect("the app has the state type Directory")
+    }
+}
+
+impl Lifecycle {
+    /// Applies to a `Directory` app what has become due since the last call: a skipped restart
+    /// point, a delayed rebuild, or an administrator's order to keep or try files.
+    pub(super) async fn review_directory(&mut self) {
+        if self.is_directory() {
+            self.follow_skips().await;
+            self.end_pause_if_due();
+            self.offer_files().await;
+            self.try_files().await;
         }
-    }
-
-    pub(super) const fn points(&mut self) -> &mut RestartPoints {
-        &mut self.points
-    }
-
-    pub(super) const fn as_points(&self) -> &RestartPoints {
-        &self.points
     }
 
     /// Restores the files, starts a new instance, and replays the calls before `end`.
-    pub(super) async fn reconcile(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
-        app.cancel_late_call();
-        if std::mem::take(&mut self.has_differed) {
-            self.points.point_state().tell(directory::Event::Resumed);
-            tracker.snapshots.satisfied();
+    pub(super) async fn reconcile_directory(&mut self, end: u64) {
+        self.app.cancel_late_call();
+        if std::mem::take(&mut self.directory.has_differed) {
+            self.directory.point_state().tell(directory::Event::Resumed);
+            self.snapshots.satisfied();
         }
-        let differences = tracker.snapshots.differences();
-        let owed = (self.is_muted && differences.is_active()).then(|| differences.lock().owed());
-        tracker.replayer.set_owed(owed.unwrap_or(u64::MAX));
-        tracker.replayer.suspect(app.take_dropped());
-        let (started, applied) = self.points.restore(app, &tracker.health, tracker.due).await;
-        self.next_start = started.is_err().then(|| Instant::now() + START_PAUSE);
+        let differences = self.snapshots.differences();
+        let owed =
+            (self.directory.is_muted && differences.is_active()).then(|| differences.lock().owed());
+        self.replayer.set_owed(owed.unwrap_or(u64::MAX));
+        self.replayer.suspect(self.app.take_dropped());
+        let (started, applied) = self.restore_and_start().await;
+        self.directory.next_start = started.is_err().then(|| Instant::now() + START_PAUSE);
         let instance = match started {
             Ok(instance) => instance,
             Err(instance) => {
                 self.note_difference(applied + 1);
-                return tracker.halt(instance, DOES_NOT_START.into());
+                return self.halt(instance, DOES_NOT_START.into());
             }
         };
         tracing::info!(applied, "restored the app's files and started it");
-        tracker.begin_rebuild(instance, applied);
-        self.replay(tracker, app, end).await;
-        if tracker.applied().is_some() {
-            self.fallbacks = 0;
-            self.rebuilds.agrees(Instant::now());
+        self.begin_rebuild(instance, applied);
+        self.replay_across_points(end).await;
+        if self.applied().is_some() {
+            self.directory.fallbacks = 0;
+            self.directory.rebuilds.agrees(Instant::now());
         }
     }
 
     /// Replays the calls before `end`, and passes the restart points between them.
-    pub(super) async fn replay(&mut self, tracker: &mut Tracker, app: &mut Caller, end: u64) {
-        let end = if end == u64::MAX {
-            tracker.due + 1
-        } else {
-            end
-        };
-        while let AppState::Current { instance, applied } = &tracker.state
+    pub(super) async fn replay_across_points(&mut self, end: u64) {
+        let end = if end == u64::MAX { self.due + 1 } else { end };
+        while let Phase::Running { instance, applied } = self.phase.get()
             && applied + 1 < end
         {
-            let (instance, next, last) = (instance.clone(), applied + 1, self.points.last_call());
+            let (instance, next, last) =
+                (instance.clone(), applied + 1, self.directory.last_call());
             if last < next {
-                self.pass_restart_point(tracker, app, &instance).await;
+                self.pass_restart_point(&instance).await;
             } else {
                 let calls = next..end.min(last + 1);
-                if let Err(error) = tracker.replay_calls(app, &instance, calls).await {
-                    self.handle_replay_error(tracker, app, instance, error)
-                        .await;
+                if let Err(error) = self.replay_calls(&instance, calls).await {
+                    self.handle_directory_error(instance, error).await;
                 }
             }
         }
-        self.check_files(tracker, app).await;
-        if std::mem::take(&mut self.wants_snapshot) {
-            tracker.snapshots.satisfied();
+        self.check_files_if_due().await;
+        if std::mem::take(&mut self.directory.wants_snapshot) {
+            self.snapshots.satisfied();
         }
     }
 
     fn note_difference(&mut self, call: u64) {
-        (self.has_differed, self.is_muted) = (true, true);
-        self.points
+        (self.directory.has_differed, self.directory.is_muted) = (true, true);
+        self.directory
             .point_state()
             .tell(directory::Event::Halted(call));
     }
 
     /// Halts an app that the sidecar has stopped, and treats it as if its replay had differed at
     /// `call`.
-    fn halt_stopped(
-        &mut self,
-        of: (&mut Tracker, &Caller),
-        last: Instance,
-        call: u64,
-        why: String,
-    ) {
-        let (tracker, app) = of;
-        tracker.replayer.observe(Event::Stopped);
+    pub(super) fn halt_stopped(&mut self, last: Instance, call: u64, why: String) {
+        self.replayer.observe(Event::Stopped);
         self.note_difference(call);
         // The stop has changed the current instance. Halt that one, or it would be rebuilt.
-        tracker.halt(app.instances().current().unwrap_or(last), why.into());
-    }
-
-    /// Rule 86: compares the app's files with the kept files if that is due. Returns true if it
-    /// was.
-    async fn check_files(&mut self, tracker: &mut Tracker, app: &Caller) -> bool {
-        let (instance, applied) = match &tracker.state {
-            AppState::Current { instance, applied } if self.points.is_check_due(*applied) => {
-                (instance.clone(), *applied)
-            }
-            _ => return false,
-        };
-        match self.points.check_files(&tracker.health).await {
-            Checked::Passed => tracker.health.rebuilding("The app is catching up."),
-            Checked::Rebuild => {
-                tracker.replayer.observe(Event::Stopped);
-                tracker.forget_state();
-            }
-            Checked::Held(why) => {
-                // A snapshot from this replay would be mistaken for a later one, and end the halt.
-                self.points.discard_uncertified().await;
-                self.halt_stopped((tracker, app), instance, applied, why);
-            }
-        }
-        true
+        self.halt(self.app.instances().current().unwrap_or(last), why.into());
     }
 
     /// Passes the restart point before the app's next call, if there is one. The next call must
     /// already be ordered.
-    pub(super) async fn pass_restart_point(
-        &mut self,
-        tracker: &mut Tracker,
-        app: &mut Caller,
-        instance: &Instance,
-    ) {
-        let is_checked = self.check_files(tracker, app).await;
-        let Some(applied) = tracker.applied().filter(|_| !is_checked) else {
+    pub(super) async fn pass_restart_point(&mut self, instance: &Instance) {
+        let is_checked = self.check_files_if_due().await;
+        let Some(applied) = self.applied().filter(|_| !is_checked) else {
             return;
         };
-        let error = match self.points.find().await {
-            Ok(_) if applied < self.points.last_call() => return,
-            Ok(Some(point)) => return self.pass(tracker, app, point, applied).await,
+        let error = match self.directory.find().await {
+            Ok(_) if applied < self.directory.last_call() => return,
+            Ok(Some(point)) => return self.pass_point(point, applied).await,
             Ok(None) => ReplayError::MissingCall(applied + 1),
             Err(error) => error.into(),
         };
-        self.handle_replay_error(tracker, app, instance.clone(), error)
-            .await;
+        self.handle_directory_error(instance.clone(), error).await;
     }
 
     /// Rule 66: passes the restart points that an idle app has reached, before a call waits for them.
-    pub(super) async fn pass_idle_points(&mut self, tracker: &mut Tracker, app: &mut Caller) {
-        if self.check_files(tracker, app).await {
-            tracker.announce_if_up_to_date(app);
+    pub(super) async fn pass_idle_points(&mut self) {
+        if self.check_files_if_due().await {
+            self.announce_if_up_to_date();
         }
-        while let AppState::Current { instance, applied } = &tracker.state
-            && self.points.may_have_reached(*applied)
-            && !app.has_late_call()
-            && app.instances().current().as_ref() == Some(instance)
+        while let Phase::Running { instance, applied } = self.phase.get()
+            && self.directory.may_have_reached(*applied)
+            && !self.app.has_late_call()
+            && self.app.instances().current().as_ref() == Some(instance)
         {
             let (instance, applied) = (instance.clone(), *applied);
-            match self.points.find().await {
+            match self.directory.find().await {
                 Ok(Some(point)) if point.0.ordinal <= applied => {
-                    self.pass(tracker, app, point, applied).await;
+                    self.pass_point(point, applied).await;
                 }
                 Ok(_) => return,
                 Err(error) => {
-                    return self
-                        .handle_replay_error(tracker, app, instance, error.into())
-                        .await;
+                    return self.handle_directory_error(instance, error.into()).await;
                 }
             }
         }
@@ -222,48 +268,34 @@ impl Directory {
 
     /// Passes a restart point by an adoption, a skip or a restart. `applied` exceeds the point's
     /// ordinal only by calls that have not changed the app.
-    async fn pass(
-        &mut self,
-        tracker: &mut Tracker,
-        app: &mut Caller,
-        (point, cause): (RestartPoint, PointCause),
-        applied: u64,
-    ) {
+    async fn pass_point(&mut self, (point, cause): (RestartPoint, PointCause), applied: u64) {
         if let PointCause::Adoption(digest) = cause {
-            self.points.adopt(digest, point);
-            return self
-                .await_snapshot(tracker, point.ordinal, point.sequence)
-                .await;
+            self.directory.adopt(digest, point);
+            return self.await_snapshot(point.ordinal, point.sequence).await;
         }
-        match self.points.approach(point, &tracker.health).await {
+        match self.directory.approach(point, &self.health).await {
             PointStep::Skipped => return,
-            PointStep::Restore => return tracker.forget_state(),
+            PointStep::Restore => return self.forget_state(),
             PointStep::Restart => {}
         }
-        let passed = self.points.pass((point, cause), app, &tracker.health).await;
+        let passed = self.restart_at((point, cause)).await;
         if !matches!(passed, Err(StopFailure::Crashed)) {
-            tracker.replayer.observe(Event::Stopped);
+            self.replayer.observe(Event::Stopped);
         }
         match passed {
-            Ok(instance) if self.points.keeps_files(point, &tracker.health).await => {
-                tracker.state.set_applied(instance, applied);
+            Ok(instance) if self.directory.keeps_files(point, &self.health).await => {
+                self.phase.run(instance, applied);
                 // An administrator's pause must begin before the next call.
-                self.offer_files(tracker, app).await;
+                self.offer_files().await;
             }
-            _ => tracker.forget_state(),
+            _ => self.forget_state(),
         }
     }
 
-    async fn handle_replay_error(
-        &mut self,
-        tracker: &mut Tracker,
-        app: &mut Caller,
-        instance: Instance,
-        error: ReplayError,
-    ) {
-        let next = tracker.applied().unwrap_or_default() + 1;
+    async fn handle_directory_error(&mut self, instance: Instance, error: ReplayError) {
+        let next = self.applied().unwrap_or_default() + 1;
         if matches!(error, ReplayError::Mismatch(_)) {
-            app.serving().note_outvoted();
+            self.app.serving().note_outvoted();
         }
         match error {
             ReplayError::Mismatch(detail) if self.falls_back().await => {
@@ -271,56 +303,51 @@ impl Directory {
                     detail = detail.text,
                     "the replay from an uncertified snapshot differs"
                 );
-                tracker.forget_state();
+                self.forget_state();
             }
             ReplayError::Mismatch(_) => {
                 self.note_difference(next);
-                tracker.handle_replay_error(app, instance, error).await;
+                self.handle_replay_error(instance, error).await;
             }
             ReplayError::History(LedgerError::Pruned { first, .. }) => {
-                self.await_snapshot(tracker, next, Sequence(first.saturating_sub(1)))
+                self.await_snapshot(next, Sequence(first.saturating_sub(1)))
                     .await;
             }
-            ReplayError::MissingBody(_) if self.points.newest() > tracker.applied() => {
-                tracker.forget_state();
+            ReplayError::MissingBody(_) if self.directory.newest() > self.applied() => {
+                self.forget_state();
             }
             ReplayError::MissingBody(batch) => {
-                tracker.snapshots.want(batch);
-                self.wants_snapshot = true;
+                self.snapshots.want(batch);
+                self.directory.wants_snapshot = true;
             }
-            error => tracker.handle_replay_error(app, instance, error).await,
+            error => self.handle_replay_error(instance, error).await,
         }
     }
 
     /// Waits for a snapshot that includes `call`, which no replay can reach. Asks the peers for one
     /// at or after `sequence`.
-    async fn await_snapshot(&mut self, tracker: &mut Tracker, call: u64, sequence: Sequence) {
-        let mut changes = tracker.snapshots.changes();
-        while self.points.newest() < Some(call) {
-            tracker
-                .health
+    async fn await_snapshot(&mut self, call: u64, sequence: Sequence) {
+        let mut changes = self.snapshots.changes();
+        while self.directory.newest() < Some(call) {
+            self.health
                 .rebuilding("Waiting for a snapshot from the other replicas.");
-            tracker.snapshots.want(sequence);
+            self.snapshots.want(sequence);
             // A timeout only leads to another round.
             let _ = tokio::time::timeout(LONGEST_PAUSE, changes.changed()).await;
         }
-        tracker.snapshots.satisfied();
-        tracker.forget_state();
+        self.snapshots.satisfied();
+        self.forget_state();
     }
 
     /// Schedules the rebuild of an outvoted app. Its files may have been wrong since any earlier
     /// call, so all uncertified snapshots are discarded.
     ///
     /// Until the rebuild is due, the app gets no calls and this replica's answers are lost.
-    pub(super) async fn discard(
-        &mut self,
-        tracker: &mut Tracker,
-        app: &mut Caller,
-        instance: Instance,
-    ) {
+    pub(super) async fn discard_directory(&mut self, instance: Instance) {
         let detail = "A response of this app differed from the one that the other replicas \
                       agreed on. It is rebuilt from the last certified snapshot.";
-        let pause = self.rebuilds.schedule(Instant::now()).unwrap_or_default();
+        let rebuilds = &mut self.directory.rebuilds;
+        let pause = rebuilds.schedule(Instant::now()).unwrap_or_default();
         if pause.is_zero() {
             tracing::warn!(detail, "rebuilding the app");
         } else {
@@ -330,80 +357,38 @@ impl Directory {
                 "the app has diverged again; the next rebuild is in {pause}"
             );
         }
-        tracker.health.rebuilding(detail);
-        app.serving().note_outvoted();
-        self.points.discard_uncertified().await;
-        app.cancel_late_call();
-        tracker.state = AppState::Invalid { instance };
-        self.end_pause_if_due(tracker);
+        self.health.rebuilding(detail);
+        self.app.serving().note_outvoted();
+        self.directory.discard_uncertified().await;
+        self.app.cancel_late_call();
+        self.phase.enter(Phase::Halted { instance });
+        self.end_pause_if_due();
     }
 
     /// Lets the rebuild of a halted app begin if its backoff or `START_PAUSE` has passed. An app
     /// whose replay has differed is rebuilt once a later snapshot has arrived, and an app that was
     /// halted to keep its files once they are no longer needed.
-    pub(super) fn end_pause_if_due(&mut self, tracker: &mut Tracker) {
+    pub(super) fn end_pause_if_due(&mut self) {
         let is_due =
-            |it| it <= Instant::now() && !self.points.point_state().member().awaits_adoption();
-        let starts_again = self.next_start.is_some_and(is_due);
-        if matches!(tracker.state, AppState::Invalid { .. })
-            && (self.rebuilds.take_due(Instant::now())
+            |it| it <= Instant::now() && !self.directory.point_state().member().awaits_adoption();
+        let starts_again = self.directory.next_start.is_some_and(is_due);
+        if self.is_halted()
+            && (self.directory.rebuilds.take_due(Instant::now())
                 || starts_again
-                || self.has_differed
-                    && (self.points.has_later_snapshot() || self.points.may_resume()))
+                || self.directory.has_differed
+                    && (self.directory.has_later_snapshot() || self.directory.may_resume()))
         {
-            tracker.forget_state();
+            self.forget_state();
         }
     }
 
     /// Rule 83: discards the app's state if it was restarted at a point that the members skip.
-    pub(super) async fn follow_skips(&mut self, tracker: &mut Tracker, app: &mut Caller) {
-        if !tracker.is_unknown() && self.points.is_overruled() {
+    pub(super) async fn follow_skips(&mut self) {
+        if !self.is_unknown() && self.directory.is_overruled() {
             tracing::warn!("the other replicas skip the last restart point; rebuilding the app");
-            self.points.discard_uncertified().await;
-            app.cancel_late_call();
-            tracker.forget_state();
-        }
-    }
-
-    /// Rule 84: records that the app serves, if it has executed every call. Has the app rebuilt if
-    /// the other replicas have certified different files.
-    pub(super) fn note_if_serving(&mut self, tracker: &mut Tracker, app: &mut Caller) {
-        let is_up_to_date = |it: &u64| !tracker.starting && *it >= tracker.due;
-        let Some(applied) = tracker.applied().filter(is_up_to_date) else {
-            return;
-        };
-        self.is_muted = false;
-        if !self.points.note_serving(app, &tracker.health, applied) {
-            tracing::warn!("the other replicas have certified other files; rebuilding the app");
-            tracker.replayer.observe(Event::Stopped);
-            tracker.forget_state();
-        }
-    }
-
-    /// Halts the serving app if the administrator has asked for its files.
-    pub(super) async fn offer_files(&mut self, tracker: &mut Tracker, app: &mut Caller) {
-        if let AppState::Current { instance, applied } = &tracker.state
-            && self.points.take_offer(app, *applied)
-        {
-            let (instance, ordinal) = (instance.clone(), *applied);
-            let at = RestartPoint {
-                sequence: tracker.executing,
-                ordinal,
-                time: 0,
-            };
-            self.points.offer_files(at, app, &tracker.health).await;
-            self.halt_stopped((tracker, app), instance, ordinal + 1, OFFERED.to_owned());
-        }
-    }
-
-    /// Rule 85: if the app's replay has differed, starts the app on the files that the
-    /// administrator has approved, as a trial.
-    pub(super) async fn try_files(&mut self, tracker: &mut Tracker, app: &mut Caller) {
-        if self.has_differed
-            && matches!(tracker.state, AppState::Invalid { .. })
-            && let Some(instance) = self.points.try_files(app).await
-        {
-            tracker.state = AppState::Invalid { instance };
+            self.directory.discard_uncertified().await;
+            self.app.cancel_late_call();
+            self.forget_state();
         }
     }
 
@@ -412,8 +397,492 @@ impl Directory {
     async fn falls_back(&mut self) -> bool {
         // After the first fallback, any uncertified snapshot comes from the replay that has
         // differed.
-        let discarded = self.points.discard_uncertified().await && self.fallbacks == 0;
-        self.fallbacks += u32::from(discarded);
+        let discarded = self.directory.discard_uncertified().await && self.directory.fallbacks == 0;
+        self.directory.fallbacks += u32::from(discarded);
         discarded
+    }
+
+    /// Kills all processes of the app.
+    pub(super) async fn kill(&mut self) -> Stopped {
+        self.directory.stop_readers().await;
+        let stopped = self.directory.supervisor.kill().await;
+        self.phase.enter(Phase::Stopped);
+        stopped
+    }
+
+    /// Passes a restart point. Returns the new instance.
+    pub(super) async fn restart_at(
+        &mut self,
+        (point, cause): (RestartPoint, PointCause),
+    ) -> Result<Instance, StopFailure> {
+        let began = Instant::now();
+        self.directory.note_interval(point.ordinal);
+        let occasion = match cause {
+            PointCause::Votes => Occasion::RequestedPoint,
+            _ if self.directory.placement.are_skips_agreed_at(point) => Occasion::AgreedPoint,
+            _ => Occasion::RestartPoint,
+        };
+        let stop = self.stop_for(occasion, point).await;
+        let directory = &mut *self.directory;
+        let (stopped, mut shutdown) = stop.inspect_err(|_| directory.request_snapshot())?;
+        if directory.store.view().is_bound_to_skip(point.ordinal) {
+            return Err(StopFailure::Unusable);
+        }
+        if shutdown == Shutdown::Clean && directory.has_unclean_origin() {
+            directory
+                .store
+                .warn(Topic::Shutdown, Stops::descent_warning());
+            shutdown = Shutdown::Unclean;
+        }
+        directory.store.withdraw_warning(Topic::ReplacedFiles);
+        let stop = began.elapsed();
+        let store = Arc::clone(&directory.store);
+        match run_blocking(move || store.capture_after(point, shutdown)).await {
+            Ok(own) => {
+                if shutdown == Shutdown::Clean {
+                    self.app.serving().note_in_snapshot();
+                }
+                directory.captured = Some((point.ordinal, own.digest()));
+                let differences = self.snapshots.differences();
+                differences.tell(differences::Event::Captured(point.into(), own.digest()));
+                if differences.is_active() && differences.lock().owed() <= point.ordinal {
+                    directory.store.retiming().open(point);
+                }
+                differences.news.send_replace(());
+            }
+            Err(error) => {
+                tracing::warn!(%error, "cannot store a snapshot of the app's files");
+                self.snapshots.note_trouble(&error.to_string());
+            }
+        }
+        let snapshot = began.elapsed().saturating_sub(stop);
+        let instance = self
+            .start(stopped, Some(point), READY_WHILE_STARTING)
+            .await
+            .map_err(|_| StopFailure::Unusable)?;
+        let pause = began.elapsed();
+        let start = pause.saturating_sub(stop + snapshot);
+        let (ordinal, metrics) = (point.ordinal, self.directory.telemetry.metrics());
+        let awaited = self.directory.placement.has_call_after(ordinal).await;
+        metrics.restart_point(stop, snapshot, start, awaited);
+        tracing::info!(ordinal, ?pause, ?start, awaited, "passed a restart point");
+        Ok(instance)
+    }
+
+    /// Lets the app shut down for a handover. `None` if its files must not be used.
+    pub(super) async fn stop(&mut self, point: RestartPoint) -> Option<Stopped> {
+        let stop = self.stop_for(Occasion::Handover, point).await;
+        stop.ok().map(|(stopped, _)| stopped)
+    }
+
+    pub(super) async fn stop_for(
+        &mut self,
+        mut occasion: Occasion,
+        point: RestartPoint,
+    ) -> Result<(Stopped, Shutdown), StopFailure> {
+        let directory = &mut *self.directory;
+        let is_repeated = occasion == Occasion::Handover
+            && point.ordinal == directory.started_after
+            && !directory.placement.schedule().is_exact();
+        let ordinal = stop_ordinal(point.ordinal, is_repeated);
+        directory.stop_readers().await;
+        self.app
+            .prepare_stop(RestartPoint { ordinal, ..point })
+            .await;
+        let ended = directory
+            .supervisor
+            .terminate(directory.stops.grace())
+            .await;
+        let (stopped, ending) = ended.ok_or(StopFailure::Crashed)?;
+        self.phase.enter(Phase::Stopped);
+        self.app.serving().note_terminated();
+        if ending != Ending::Orderly
+            && matches!(occasion, Occasion::AgreedPoint | Occasion::RequestedPoint)
+            && directory
+                .placement
+                .has_acknowledged_write_after(point.ordinal)
+                .await
+        {
+            occasion = Occasion::PastPoint;
+        }
+        let shutdown =
+            match directory
+                .stops
+                .judge(ending, occasion, directory.store.last_shutdown())
+            {
+                Verdict::Clean => {
+                    directory.store.withdraw_warning(Topic::Shutdown);
+                    Shutdown::Clean
+                }
+                Verdict::Unclean { warning } => {
+                    directory.store.warn(Topic::Shutdown, warning);
+                    Shutdown::Unclean
+                }
+                Verdict::Skip { warning } => {
+                    directory.store.warn(Topic::Shutdown, warning);
+                    drop(stopped);
+                    let store = Arc::clone(&directory.store);
+                    run_blocking(move || store.note_shutdown(Shutdown::Unclean)).await;
+                    if occasion != Occasion::RestartPoint {
+                        directory.store.set_gave_up_at(Some(point.ordinal));
+                    } else if !directory.record_skip(point).await {
+                        tokio::time::sleep(RESTORE_PAUSE).await;
+                    }
+                    return Err(StopFailure::Unusable);
+                }
+                Verdict::Retry { warning, pause } => {
+                    directory.store.warn(Topic::Shutdown, warning);
+                    drop(stopped);
+                    tokio::time::sleep(pause).await;
+                    return Err(StopFailure::Unusable);
+                }
+            };
+        // An app that has served no call may stop cleanly even if it otherwise never does.
+        let has_served = point.ordinal > directory.started_after;
+        let is_typical = shutdown == Shutdown::Unclean || (has_served && ending == Ending::Orderly);
+        if is_typical && occasion != Occasion::Migration {
+            let store = Arc::clone(&directory.store);
+            run_blocking(move || store.note_shutdown(shutdown)).await;
+        }
+        Ok((stopped, shutdown))
+    }
+
+    /// Kills the app, restores the newest snapshot or else the base (the app's initial files), and
+    /// starts the app again. Returns the new instance and the last call in the restored files. If the
+    /// app keeps failing to start while there are kept files, its last instance is the error.
+    pub(super) async fn restore_and_start(&mut self) -> (Result<Instance, Instance>, u64) {
+        let mut starts = 0;
+        loop {
+            self.health
+                .unhealthy("The app is not running. Waiting for its launcher to connect.");
+            let stopped = self.kill().await;
+            let point = self.restore_files(self.due).await;
+            if point.is_none() && self.snapshots.floor().is_some() {
+                continue;
+            }
+            self.health.rebuilding("The app is starting.");
+            let started = self.start(stopped, point, Duration::ZERO).await;
+            starts += 1;
+            if started.is_ok() || (starts >= MAX_STARTS && self.directory.store.kept().is_some()) {
+                return (started, self.directory.started_after);
+            }
+        }
+    }
+
+    pub(super) async fn restore_files(&mut self, due: u64) -> Option<RestartPoint> {
+        loop {
+            match self.replace_files((&self.health.clone(), due), None).await {
+                Ok(point) => {
+                    if let Some(point) = point {
+                        self.snapshots.note_restored(point.sequence);
+                    }
+                    self.directory.note_restored(point);
+                    return point;
+                }
+                Err(error) => {
+                    tracing::error!(%error, "cannot restore the app's files; retrying");
+                    self.health
+                        .unhealthy(format!("Restoring the app's files failed: {error}."));
+                    tokio::time::sleep(RESTORE_PAUSE).await;
+                }
+            }
+        }
+    }
+
+    /// Starts the app at `point` and waits until it is healthy. If the app exits instead, the error
+    /// is the instance that is current until the next start.
+    pub(super) async fn start(
+        &mut self,
+        stopped: Stopped,
+        point: Option<RestartPoint>,
+        silent_for: Duration,
+    ) -> Result<Instance, Instance> {
+        let directory = &mut *self.directory;
+        directory.started_after = point.map_or(0, |point| point.ordinal);
+        directory
+            .await_refusal(directory.started_after, &self.health)
+            .await;
+        directory.started_in = point.map(|point| point.sequence);
+        directory.count_from(point);
+        directory
+            .point_state()
+            .tell(directory::Event::Started(directory.started_after));
+        let mut kept = directory.store.kept_copy();
+        // A single response that varies outvotes nearly every app, and does not show that the files
+        // are wrong.
+        if let Some(copy) = kept
+            .as_mut()
+            .filter(|_| self.snapshots.differences().is_active())
+        {
+            copy.is_outvoted = false;
+        }
+        directory.compare_after = directory.store.point_state().member().compare_after(kept);
+        self.app.inputs().start_at(point);
+        let instance = self.launch(stopped);
+        let began = tokio::time::Instant::now();
+        let (prober, health) = (self.app.prober(), &self.health);
+        if prober.wait_for_start(&instance, health, silent_for).await {
+            if let Some(readers) = &mut self.directory.readers {
+                readers.expect_starts_like(began.elapsed());
+            }
+            Ok(instance)
+        } else {
+            Err(self.app.instances().current().unwrap_or(instance))
+        }
+    }
+
+    /// Starts a process on the app's files, and does not wait for it.
+    pub(super) fn launch(&mut self, stopped: Stopped) -> Instance {
+        self.phase.enter(Phase::Starting);
+        let instances = self.app.shared_instances();
+        self.directory.supervisor.start(stopped, instances)
+    }
+}
+
+impl Directory {
+    /// Listens for the app's supervisor.
+    pub(crate) fn open(
+        settings: &StateDirectory,
+        store: &Arc<DirectorySnapshots>,
+        readers: Option<Readers>,
+        parts: &ExecutorParts,
+    ) -> Result<Self, SidecarError> {
+        let supervisor = Supervisor::listen(&settings.control).map_err(|source| {
+            let path = settings.control.clone();
+            SidecarError::ControlSocket { path, source }
+        })?;
+        let is_replay_strict = parts.config.replay_check() != Some(ReplayCheck::Report);
+        *store.point_state().member() = Member::new(settings.crash_safe, is_replay_strict);
+        let command_files = CommandFiles::beside(&settings.control);
+        command_files.remove();
+        let order = (Arc::clone(&parts.history), parts.port.chain.clone());
+        Ok(Self {
+            supervisor,
+            command_files,
+            readers,
+            stops: Stops::new(settings, parts.behavior),
+            store: Arc::clone(store),
+            report: Arc::clone(&parts.snapshots),
+            telemetry: Arc::clone(&parts.telemetry),
+            placement: Placement::new(
+                settings,
+                order,
+                Arc::clone(store),
+                parts.port.due_point.clone(),
+            ),
+            started_after: 0,
+            started_in: None,
+            is_replay_strict,
+            compare_after: None,
+            captured: None,
+            rebuilds: RebuildBackoff::default(),
+            fallbacks: 0,
+            wants_snapshot: false,
+            has_differed: false,
+            is_muted: false,
+            next_start: None,
+        })
+    }
+
+    /// Stops the readers. Otherwise a reader's lock could keep the app from cleaning up its files
+    /// as it stops, and a reader would keep files open that a restore replaces.
+    pub(super) async fn stop_readers(&mut self) {
+        if let Some(readers) = &mut self.readers {
+            readers.stop().await;
+        }
+    }
+
+    /// The last call that the running app may be sent, as far as the order is known here.
+    pub(super) fn last_call(&self) -> u64 {
+        let last = self.placement.finder().last_call();
+        last.min(self.compare_after.unwrap_or(last))
+    }
+
+    /// Rule 86: whether the app's files must be compared with the kept files before the call after
+    /// `applied`.
+    pub(super) fn is_check_due(&self, applied: u64) -> bool {
+        self.compare_after.is_some_and(|it| it <= applied)
+    }
+
+    /// Whether the running app may be sent `call`, the first call of `batch`, without a restart or
+    /// a comparison of its files.
+    pub(super) fn admits(&self, batch: Sequence, call: u64) -> bool {
+        self.placement.schedule().admits(batch, call)
+            && self.placement.finder().is_clear_through(call - 1)
+            && !self.is_check_due(call - 1)
+    }
+
+    /// Whether the end of `sequence`, with `calls` calls executed, lies between the running app's
+    /// start and its next restart point.
+    pub(super) fn covers(&self, sequence: Sequence, calls: u64) -> bool {
+        let has_started = calls > self.started_after || Some(sequence) > self.started_in;
+        has_started
+            && self.placement.schedule().covers(sequence, calls)
+            && self.placement.finder().is_clear_through(calls)
+            && !self.is_check_due(calls)
+    }
+
+    /// Takes note of a committed batch.
+    pub(super) fn observe(&mut self, execution: &Execution) {
+        self.placement.observe(execution);
+        if let Some(call) = execution.items.iter().rev().find_map(ordinal) {
+            self.point_state()
+                .member()
+                .observe(directory::Event::Committed(call));
+        }
+        if let Some((digest, point)) = self.placement.adoption_in(execution) {
+            self.adopt(digest, point);
+        }
+    }
+
+    /// Whether an idle app whose last call is `applied` may have reached its next restart point.
+    pub(super) fn may_have_reached(&self, applied: u64) -> bool {
+        self.placement.may_have_reached(applied)
+    }
+
+    /// The next restart point, if the history has reached it.
+    pub(super) async fn find(&mut self) -> Result<Option<(RestartPoint, PointCause)>, LedgerError> {
+        let found = self.placement.find().await?;
+        Ok(found.map(|(place, cause)| (place.into(), cause)))
+    }
+
+    /// The last call in the newest snapshot.
+    pub(super) fn newest(&self) -> Option<u64> {
+        self.store.newest().map(|point| point.ordinal)
+    }
+
+    pub(super) fn point_state(&self) -> &PointState {
+        self.store.point_state()
+    }
+
+    /// Whether there is a snapshot later than the running app's start. If not, asks the peers for
+    /// one.
+    pub(super) fn has_later_snapshot(&self) -> bool {
+        let has_one = self.newest() > Some(self.started_after);
+        if !has_one {
+            self.report.want(self.started_in.unwrap_or_default());
+        }
+        has_one
+    }
+
+    /// Discards the snapshots that no quorum has confirmed; true if there were any.
+    pub(super) async fn discard_uncertified(&self) -> bool {
+        let store = Arc::clone(&self.store);
+        run_blocking(move || {
+            let before = store.newest();
+            store.discard_uncertified();
+            store.newest() != before
+        })
+        .await
+    }
+
+    /// Tells the store that no restart point lies between the previous one and `point`.
+    pub(super) fn note_interval(&self, point: u64) {
+        let previous = self.placement.schedule().origin();
+        self.store.note_interval(previous.saturating_add(1)..point);
+    }
+
+    pub(super) fn has_unclean_origin(&self) -> bool {
+        !self.stops.is_crash_safe() && self.store.has_unclean_origin()
+    }
+
+    /// Rule 48: waits for a snapshot if this app version began with one. Such a version must never
+    /// start from the base.
+    pub(super) async fn await_floor(&self, health: &Health) {
+        let Some(floor) = self.report.floor() else {
+            return;
+        };
+        let mut changes = self.report.changes();
+        while self.store.newest().is_none() {
+            health.rebuilding("Waiting for a snapshot from the other replicas.");
+            self.report.want(floor.sequence);
+            // A timeout only leads to another round.
+            let _ = tokio::time::timeout(LONGEST_PAUSE, changes.changed()).await;
+        }
+        self.report.satisfied();
+    }
+
+    /// Records that the app has passed `point`, and counts towards the next restart point from
+    /// there.
+    pub(super) fn count_from(&mut self, point: Option<RestartPoint>) {
+        self.placement.count_from(point);
+        let passed = point.map_or(0, |it| it.ordinal);
+        if self.store.gave_up_at().is_some_and(|it| it <= passed) {
+            self.store.set_gave_up_at(None);
+        }
+    }
+
+    /// Returns true if the app continues from its own snapshot at `point`. Otherwise another
+    /// snapshot is now the newest, and the app must be rebuilt from it.
+    pub(super) async fn keeps_files(&self, point: RestartPoint, health: &Health) -> bool {
+        let Some((_, own)) = self.captured.filter(|it| it.0 == point.ordinal) else {
+            return true;
+        };
+        let (differences, began, mut is_fetching) =
+            (self.report.differences(), Instant::now(), false);
+        let has = |snapshot: Digest| {
+            let offers = self.store.clean_offers();
+            offers.iter().any(|it| it.summary.digest() == snapshot)
+        };
+        let awaits_times =
+            || differences.is_split(point) && self.store.retiming().open_at().is_some();
+        let mut choice = Choice::Wait(false);
+        while has(own) {
+            choice = differences.choose(began.elapsed());
+            is_fetching |= matches!(choice, Choice::Take(..));
+            match choice {
+                Choice::Take(snapshot, _) if has(snapshot) => break,
+                Choice::Wait(true) | Choice::Take(_, true) => health.rebuilding(WAITING),
+                Choice::Wait(_) | Choice::Take(..) => {}
+                _ if began.elapsed() < TIMES_WAIT && awaits_times() => {}
+                Choice::Keep => break,
+            }
+            tokio::time::sleep(REPORT_POLL).await;
+        }
+        // The peers may rely on a snapshot with common times that this replica has offered.
+        let retimed = self.store.retiming().end().filter(|it| has(*it));
+        let snapshot = match choice {
+            Choice::Take(snapshot, _) if has(snapshot) => snapshot,
+            _ if differences.is_certified(own) => own,
+            _ => retimed.unwrap_or(own),
+        };
+        if is_fetching || retimed.is_some() {
+            let store = Arc::clone(&self.store);
+            differences.end_choice(snapshot);
+            run_blocking(move || store.continue_from(point, snapshot)).await;
+        }
+        if snapshot != own {
+            if retimed != Some(snapshot) {
+                let ordinal = point.ordinal;
+                tracing::warn!(
+                    ordinal,
+                    "the app continues from the files of other replicas"
+                );
+            }
+            self.point_state().tell(directory::Event::Superseded);
+        }
+        snapshot == own
+    }
+
+    /// Records that the app's files were restored from the newest snapshot, which is at `point`, or
+    /// from the base.
+    pub(super) fn note_restored(&self, point: Option<RestartPoint>) {
+        let restored = self
+            .store
+            .newest_summary()
+            .filter(|it| Some(it.point) == point);
+        // A sidecar that was killed while it chose between two snapshots may have left both.
+        if let Some(it) = restored
+            .as_ref()
+            .filter(|_| self.report.differences().is_active())
+        {
+            self.store.continue_from(it.point, it.digest());
+        }
+        let digest = restored.map_or(Digest::of(&[]), |it| it.digest());
+        let is_vouched = self.store.vouched().contains(&digest);
+        let start = point.map(|it| (it.into(), digest, is_vouched));
+        self.report
+            .differences()
+            .tell(differences::Event::Rebuilt(start));
     }
 }

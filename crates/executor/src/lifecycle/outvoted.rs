@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use byzantine_base::config::StateKind;
 use byzantine_base::telemetry::unix_milliseconds;
 use byzantine_consensus::{Answer, Execution, Outcome, Sequence};
 use byzantine_recovery::differences::Event;
@@ -13,10 +14,8 @@ use byzantine_store::versions::{FAILED_IN_DISPUTE, OUTVOTED};
 use tokio::time::Instant;
 
 use super::Lifecycle;
-use super::strategy::Strategy;
-use crate::app::app_state::AppState;
-use crate::app::caller::Caller;
-use crate::ordinal;
+use super::phase::Phase;
+use crate::app::stamp::ordinal;
 use crate::replay::check::is_write;
 
 /// How long the members get to void a write that a quorum of them has skipped.
@@ -36,11 +35,11 @@ pub(crate) struct Doubts {
 }
 
 impl Doubts {
-    /// Loads the marks from the directory that contains the file `beside`.
-    pub(crate) fn open(beside: &Path) -> Self {
+    /// Loads the marks from the directory `records`.
+    pub(crate) fn open(records: &Path) -> Self {
         Self {
-            outvoted: Mark::open(beside.with_file_name(OUTVOTED)),
-            failed: Mark::open(beside.with_file_name(FAILED_IN_DISPUTE)),
+            outvoted: Mark::open(records.join(OUTVOTED)),
+            failed: Mark::open(records.join(FAILED_IN_DISPUTE)),
             lacks_since: None,
             inherited: VecDeque::new(),
         }
@@ -78,12 +77,12 @@ impl Mark {
 
 impl Lifecycle {
     pub(crate) fn differences(&self) -> &SharedDifferences {
-        self.tracker.snapshots.differences()
+        self.snapshots.differences()
     }
 
-    /// Applies the marks that an earlier sidecar process has stored. `last_call` is the last call
-    /// in the ledger at startup.
-    pub(crate) fn recall_outvoted(&self, last_call: u64) {
+    /// Applies the marks that an earlier sidecar process has stored.
+    pub(crate) fn recall_outvoted(&self) {
+        let last_call = self.due;
         if self.doubts.outvoted.is_set {
             self.differences().tell(Event::Restarted(last_call.max(1)));
         }
@@ -95,7 +94,7 @@ impl Lifecycle {
     /// The positions and ordinals of the batch's inherited writes: those that were ordered before
     /// this sidecar process first ran an uncertified batch without abstaining (rule 89).
     pub(crate) fn inherited_writes(&self, batch: &Execution) -> Vec<(usize, u64)> {
-        if !self.differences().is_active() || matches!(self.strategy, Strategy::Stateless) {
+        if !self.differences().is_active() || self.app.kind() == StateKind::None {
             return Vec::new();
         }
         let differences = self.differences().lock();
@@ -122,41 +121,41 @@ impl Lifecycle {
     /// Rule 89: discards the app's state if it was outvoted on an inherited write. The driver
     /// cannot detect that, because a guest's driver ends with its configuration, possibly before
     /// the app has run the last batches.
-    async fn check_inherited(&mut self, app: &mut Caller) {
+    async fn check_inherited(&mut self) {
         while let Some((batch, answers)) = self.doubts.inherited.front() {
             let batch = *batch;
-            let Some(is_outvoted) = self.tracker.replayer.contradicts(batch, answers).await else {
+            let Some(is_outvoted) = self.replayer.contradicts(batch, answers).await else {
                 return;
             };
             self.doubts.inherited.pop_front();
             if is_outvoted {
-                self.diverged(app, batch).await;
+                self.diverged(batch).await;
             }
         }
     }
 
     /// Records whether the app was outvoted, and rebuilds an opposed app whose turn has come. Call
     /// this between two batches.
-    pub(crate) async fn review_differences(&mut self, app: &mut Caller) {
-        self.check_inherited(app).await;
+    pub(crate) async fn review_differences(&mut self) {
+        self.check_inherited().await;
         let (is_outvoted, is_opposed) = {
             let differences = self.differences().lock();
             (differences.is_outvoted(), differences.opposed().is_some())
         };
         // During a rebuild, the serving record describes the new files, not the outvoted app.
-        let is_due = self.strategy.points().is_none()
-            || (self.applied().is_some() && app.serving().has_served());
+        let is_due =
+            !self.is_directory() || (self.applied().is_some() && self.app.serving().has_served());
         if !is_due {
             self.doubts.outvoted.is_set = false;
         } else if self.doubts.outvoted.set(is_outvoted) {
-            match self.strategy {
-                Strategy::Stateless => {}
-                Strategy::Directory(_) if is_outvoted => app.serving().note_outvoted(),
-                Strategy::Directory(_) => app.serving().note_agreed(),
-                Strategy::Memory(_) | Strategy::Durable(_) => self.doubts.outvoted.store(),
+            match self.app.kind() {
+                StateKind::None => {}
+                StateKind::Directory if is_outvoted => self.app.serving().note_outvoted(),
+                StateKind::Directory => self.app.serving().note_agreed(),
+                StateKind::Memory | StateKind::Durable => self.doubts.outvoted.store(),
             }
         }
-        if !matches!(self.strategy, Strategy::Memory(_) | Strategy::Durable(_)) {
+        if !matches!(self.app.kind(), StateKind::Memory | StateKind::Durable) {
             return;
         }
         let has_failed = self.differences().lock().has_failed_write();
@@ -164,23 +163,18 @@ impl Lifecycle {
             self.doubts.failed.store();
         }
         if is_opposed {
-            self.rebuild_in_turn(app).await;
+            self.rebuild_in_turn().await;
         }
     }
 
     /// Rule 93: rebuilds an opposed app if it is this member's turn. The rebuild also sends the
     /// calls that the app has skipped, because other replicas' apps may have executed them.
-    async fn rebuild_in_turn(&mut self, app: &mut Caller) {
-        let AppState::Current { instance, .. } = &self.tracker.state else {
+    async fn rebuild_in_turn(&mut self) {
+        let Phase::Running { instance, .. } = self.phase.get() else {
             return;
         };
         let since = self.doubts.lacks_since.unwrap_or_else(Instant::now);
-        self.doubts.lacks_since = self
-            .tracker
-            .replayer
-            .has_done_without()
-            .await
-            .then_some(since);
+        self.doubts.lacks_since = self.replayer.has_done_without().await.then_some(since);
         let has_waited = |it: Instant| it.elapsed() >= TIME_TO_VOID;
         let lacks = self.doubts.lacks_since.is_some_and(has_waited);
         self.differences().tell(Event::Lacks(lacks));
@@ -189,9 +183,7 @@ impl Lifecycle {
                 "other replicas gave other responses than this app; it is its turn to be rebuilt"
             );
             let instance = Some(instance.clone());
-            self.strategy
-                .discard(&mut self.tracker, app, instance, 1)
-                .await;
+            self.discard(instance, 1).await;
             self.doubts.lacks_since = None;
         }
     }

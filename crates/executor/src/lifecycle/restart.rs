@@ -8,9 +8,9 @@ use byzantine_base::telemetry::detail::Detail;
 use byzantine_recovery::replay::{End, Event};
 use tokio::time::Instant;
 
-use super::tracker::{Restarter, Tracker};
-use crate::app::app_state::AppState;
-use crate::app::caller::{Caller, LateResult};
+use super::Lifecycle;
+use super::phase::Phase;
+use crate::app::caller::LateResult;
 use crate::app::failure::{CallFailure, ReplayError};
 use crate::app::instance::Instance;
 use crate::app::probe::LONGEST_PAUSE;
@@ -33,27 +33,30 @@ const RESTART_WAIT: Duration = Duration::from_mins(1);
 /// How often an app that does not come up is checked for a hang.
 const HANG_CHECK: Duration = Duration::from_secs(10);
 
-impl Tracker {
+impl Lifecycle {
     /// Waits until the instance that the kubelet or `byz run` has started is up. Returns `None` if
     /// it hangs.
-    pub(super) async fn next_instance(&mut self, app: &mut Caller) -> Option<Instance> {
-        let instance = self.wait_until_up(app).await?;
-        self.note_exit(app);
-        self.replayer.suspect(app.take_dropped());
+    pub(super) async fn next_instance(&mut self) -> Option<Instance> {
+        let instance = self.wait_until_up().await?;
+        self.note_exit();
+        self.replayer.suspect(self.app.take_dropped());
         Some(instance)
     }
 
     /// Waits for a call that has exceeded `app.timeout`, and meanwhile reports the app as blocked.
     /// Returns `None` if there is no such call, or if a void call blocks the app, which is then
     /// restarted.
-    pub(super) async fn await_late_call(&mut self, app: &mut Caller) -> Option<LateResult> {
+    pub(super) async fn await_late_call(&mut self) -> Option<LateResult> {
         let report = || self.health.set_blocked(true);
-        let waited = self.replayer.finish_late_call(app, report).await?;
+        let waited = self
+            .replayer
+            .finish_late_call(&mut self.app, report)
+            .await?;
         self.health.set_blocked(false);
         match waited {
             Waited::Finished(late) => Some(*late),
             Waited::BlockedByVoid(instance) => {
-                self.restart(app, instance, HUNG).await;
+                self.restart(instance, HUNG).await;
                 None
             }
         }
@@ -61,37 +64,32 @@ impl Tracker {
 
     /// Handles a call that did not reach the app: waits until the app is up, or has it rebuilt if
     /// the sidecar starts it.
-    pub(super) async fn wait_after(&mut self, app: &mut Caller, failure: &CallFailure) {
-        if self.restarter == Restarter::Sidecar {
+    pub(super) async fn wait_after(&mut self, failure: &CallFailure) {
+        if self.is_directory() {
             return self.forget_state();
         }
-        app.prober().note_down(failure);
-        self.note_exit(app);
-        self.wait_until_up(app).await;
+        self.app.prober().note_down(failure);
+        self.note_exit();
+        self.wait_until_up().await;
     }
 
     /// Handles a replay error that restoring a snapshot cannot resolve.
-    pub(super) async fn handle_replay_error(
-        &mut self,
-        app: &mut Caller,
-        instance: Instance,
-        error: ReplayError,
-    ) {
+    pub(super) async fn handle_replay_error(&mut self, instance: Instance, error: ReplayError) {
         match error {
-            ReplayError::Mismatch(detail) => self.retry_or_halt(app, instance, detail).await,
+            ReplayError::Mismatch(detail) => self.retry_or_halt(instance, detail).await,
             ReplayError::VoidWrite(call) => {
                 self.void_write = Some((instance.clone(), call));
-                self.state = AppState::Invalid { instance };
+                self.phase.enter(Phase::Halted { instance });
             }
-            ReplayError::Call(CallFailure::Hung) => self.restart_hung(app, instance).await,
+            ReplayError::Call(CallFailure::Hung) => self.restart_hung(instance).await,
             ReplayError::Call(failure @ (CallFailure::OnReuse | CallFailure::WithoutOutcome)) => {
-                self.doubt(app, instance, &failure).await;
+                self.doubt(instance, &failure).await;
             }
-            error => self.replay_failed(app, instance, &error).await,
+            error => self.replay_failed(instance, &error).await,
         }
     }
 
-    async fn replay_failed(&mut self, app: &mut Caller, instance: Instance, error: &ReplayError) {
+    async fn replay_failed(&mut self, instance: Instance, error: &ReplayError) {
         tracing::warn!(
             setback = %error,
             "bringing the app up to date failed"
@@ -104,24 +102,26 @@ impl Tracker {
             .unhealthy(detail.within(|it| format!("Replaying earlier calls failed: {it}.")));
         match error {
             ReplayError::Call(failure) if !failure.may_have_run() => {
-                self.wait_after(app, failure).await;
+                self.wait_after(failure).await;
             }
-            _ if app.kind() == StateKind::Memory => self.state = AppState::Doubtful { instance },
+            _ if self.app.kind() == StateKind::Memory => {
+                self.phase.enter(Phase::Doubtful { instance })
+            }
             _ => {
-                self.state = AppState::Unknown;
+                self.forget_state();
                 tokio::time::sleep(LONGEST_PAUSE).await;
             }
         }
     }
 
     /// Waits until the app is up. `None` if it hangs instead, and a restart was requested.
-    async fn wait_until_up(&mut self, app: &mut Caller) -> Option<Instance> {
+    async fn wait_until_up(&mut self) -> Option<Instance> {
         loop {
-            let up = app.prober().wait_until_up(&self.health);
+            let up = self.app.prober().wait_until_up(&self.health);
             if let Ok(instance) = tokio::time::timeout(HANG_CHECK, up).await {
                 return Some(instance);
             }
-            if self.check_for_hang(app).await {
+            if self.check_for_hang().await {
                 return None;
             }
         }
@@ -129,44 +129,44 @@ impl Tracker {
 
     /// Handles a failed probe. Restarts an instance that has worked before and has now hung for as
     /// long as a call may take. Returns true if it requested a restart.
-    pub(super) async fn check_for_hang(&mut self, app: &mut Caller) -> bool {
+    pub(super) async fn check_for_hang(&mut self) -> bool {
         let has_worked = |it: &Instance| {
-            matches!(&self.state, AppState::Current { instance, .. } if instance == it)
-                || app.instances().may_have_been_used(it)
+            matches!(self.phase.get(), Phase::Running { instance, .. } if instance == it)
+                || self.app.instances().may_have_been_used(it)
         };
-        let instance = app.instances().current().filter(has_worked);
+        let instance = self.app.instances().current().filter(has_worked);
         let before = self.hung_since.take();
         let Some(instance) = instance else {
             return false;
         };
-        if !app.prober().hangs().await {
+        if !self.app.prober().hangs().await {
             return false;
         }
         let since = before.filter(|(hung, _)| *hung == instance);
         let since = since.map_or_else(Instant::now, |(_, since)| since);
-        if since.elapsed() < app.late_timeout() {
+        if since.elapsed() < self.app.late_timeout() {
             self.hung_since = Some((instance, since));
             return false;
         }
-        self.restart_hung(app, instance).await;
+        self.restart_hung(instance).await;
         true
     }
 
-    pub(super) async fn restart_hung(&mut self, app: &mut Caller, instance: Instance) {
+    pub(super) async fn restart_hung(&mut self, instance: Instance) {
         self.replayer.observe(Event::Ended(End::Hang));
-        self.restart(app, instance, HUNG).await;
+        self.restart(instance, HUNG).await;
     }
 
     /// Handles a failure that the call did not cause, after which `instance` may or may not have
     /// executed the call. This can happen on all replicas at once, so later calls wait for the
     /// rebuild instead of losing their answers.
-    pub(super) async fn doubt(&mut self, app: &mut Caller, instance: Instance, why: &CallFailure) {
-        if app.kind().is_replayed() {
+    pub(super) async fn doubt(&mut self, instance: Instance, why: &CallFailure) {
+        if self.app.kind().is_replayed() {
             let detail = match why {
                 CallFailure::OnReuse => FAILED_ON_REUSE,
                 _ => WITHOUT_OUTCOME,
             };
-            self.restart(app, instance, detail).await;
+            self.restart(instance, detail).await;
         } else {
             self.forget_state();
         }
@@ -174,16 +174,16 @@ impl Tracker {
 
     /// Handles a replay that has differed: tries another one without the failed writes, or else
     /// halts the app.
-    async fn retry_or_halt(&mut self, app: &mut Caller, old: Instance, last: Detail) {
+    async fn retry_or_halt(&mut self, old: Instance, last: Detail) {
         let Err(text) = self
             .replayer
             .plan(|it| it.retry(last.text.clone(), self.due))
         else {
-            return self.restart(app, old, WITHOUT_FAILED_WRITES).await;
+            return self.restart(old, WITHOUT_FAILED_WRITES).await;
         };
         self.trial = self.replayer.next_trial();
         if self.trial.is_some() {
-            self.state = AppState::Invalid { instance: old };
+            self.phase.enter(Phase::Halted { instance: old });
         } else {
             // The planner may return the difference of an earlier attempt, which names no write to
             // void.
@@ -191,28 +191,28 @@ impl Tracker {
         }
     }
 
-    pub(super) async fn restart(&mut self, app: &mut Caller, instance: Instance, detail: &str) {
+    pub(super) async fn restart(&mut self, instance: Instance, detail: &str) {
         self.replayer.observe(Event::Stopped);
-        if self.restarter == Restarter::Sidecar {
+        if self.is_directory() {
             tracing::warn!(detail, "restarting the app");
             return self.forget_state();
         }
-        self.request_restart(app, instance.clone(), detail.into());
-        let deadline = Instant::now() + RESTART_WAIT.min(app.late_timeout());
-        let instances = app.instances();
+        self.request_restart(instance.clone(), detail.into());
+        let deadline = Instant::now() + RESTART_WAIT.min(self.app.late_timeout());
+        let instances = self.app.instances();
         while instances.current().is_none_or(|now| now == instance) && Instant::now() < deadline {
             tokio::time::sleep(instances.check_interval()).await;
         }
     }
 
     /// Tells the replayer if the instance that responded last is gone.
-    pub(super) fn note_exit(&mut self, app: &Caller) {
-        let present = app.instances().current();
+    pub(super) fn note_exit(&mut self) {
+        let present = self.app.instances().current();
         let last = self.replayer.planner().last_instance();
         if last.is_none_or(|it| Some(it) == present.as_ref()) {
             return;
         }
-        if matches!(self.state, AppState::Invalid { .. }) {
+        if self.is_halted() {
             self.replayer.observe(Event::Stopped);
         } else {
             self.replayer.observe(Event::Ended(End::Exit));

@@ -1,10 +1,13 @@
-//! The lifecycle's part in a switch: stops the old version of the app for the handover, and starts
-//! the new version from the old one's state.
+//! Stops the old version of the app for a switch, and starts the new version from the old one's state.
+//!
+//! A new version of a `Directory` app starts twice: first to migrate the old version's files, and then
+//! from a snapshot of the result.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use byzantine_base::runtime::tasks::run_blocking;
-use byzantine_config::CommandResult;
+use byzantine_config::{Command, CommandResult};
 use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
 use byzantine_recovery::replay::Event;
@@ -12,63 +15,49 @@ use byzantine_store::directory_snapshots::{DirectorySnapshots, RestartPoint, Sum
 use byzantine_store::snapshots::{Floor, Snapshots};
 
 use super::Lifecycle;
-use super::strategy::Strategy;
-use crate::app::app_state::AppState;
-use crate::app::caller::Caller;
-use crate::app::health::Health;
+use super::directory::MAX_STARTS;
+use super::kept_files::Purpose;
+use super::stops::Occasion;
 use crate::app::instance::Instance;
-use crate::lifecycle::restart_points::Run;
 
 const NOT_A_DIRECTORY: &str = "The new version is not a Directory app (app.state.type).";
 
-impl Lifecycle {
-    pub(crate) const fn health(&self) -> &Health {
-        &self.tracker.health
-    }
+/// The parameters of one run of a command.
+pub(crate) struct Run<'a> {
+    pub(crate) command: &'a Command,
+    /// The label of the app version that results from the command.
+    pub(crate) label: &'a str,
+    /// The snapshot on which the command runs, and its store.
+    pub(crate) files: (Arc<DirectorySnapshots>, Summary),
+    pub(crate) limit: Duration,
+}
 
+impl Lifecycle {
     pub(crate) fn snapshots(&self) -> Arc<Snapshots> {
-        Arc::clone(&self.tracker.snapshots)
+        Arc::clone(&self.snapshots)
     }
 
     /// The batch being executed, or else the last one that was.
     pub(crate) const fn executing(&self) -> Sequence {
-        self.tracker.executing
+        self.executing
     }
 
     /// Records that the history has reached this batch and this call, which the app may not have
     /// executed yet.
     pub(crate) fn advance(&mut self, sequence: Sequence, call: u64) {
-        self.tracker.executing = self.tracker.executing.max(sequence);
-        self.tracker.due = self.tracker.due.max(call);
-    }
-
-    /// The running instance and its last call, if it has executed every call and none is in flight.
-    pub(crate) fn up_to_date(&self, app: &Caller) -> Option<(Instance, u64)> {
-        let AppState::Current { instance, applied } = &self.tracker.state else {
-            return None;
-        };
-        let runs = app.instances().current().as_ref() == Some(instance);
-        (runs && *applied >= self.tracker.due && !app.has_late_call())
-            .then(|| (instance.clone(), *applied))
+        self.executing = self.executing.max(sequence);
+        self.due = self.due.max(call);
     }
 
     /// Rule 44: sets whether every write with a different response ends the replay, as it must for
     /// a new version.
     pub(crate) fn check_as_new_version(&mut self, on: bool) {
-        self.tracker.replayer.plan(|it| it.set_new_version(on));
+        self.replayer.plan(|it| it.set_new_version(on));
     }
 
     /// Why a replay has stopped at a differing write.
     pub(crate) fn mismatch(&self) -> Option<String> {
-        self.tracker.mismatch.clone()
-    }
-
-    /// Has the running `Memory` app restarted before its use, because it may have started with
-    /// another key than a rebuild needs.
-    pub(crate) const fn distrust_running_instance(&mut self) {
-        if let Strategy::Memory(memory) = &mut self.strategy {
-            memory.distrust_running_instance();
-        }
+        self.mismatch.clone()
     }
 
     pub(crate) async fn set_floor(&self, floor: Floor) {
@@ -78,82 +67,163 @@ impl Lifecycle {
         }
     }
 
-    /// Lets a `Directory` app shut down; false if it crashed instead. Other apps keep running.
-    pub(crate) async fn stop_app(&mut self, app: &mut Caller, at: RestartPoint) -> bool {
-        let Strategy::Directory(directory) = &mut self.strategy else {
-            return true;
-        };
-        self.tracker.state = AppState::Unknown;
-        directory.points().hand_over(at, app).await
+    /// Has the running `Memory` app restarted before its use, because it may have started with
+    /// another key than a rebuild needs.
+    pub(crate) const fn distrust_running_instance(&mut self) {
+        self.distrusts_instance = true;
     }
 
-    /// Runs a command in place of a `Directory` app that [was stopped](Self::stop_app).
-    pub(crate) async fn run_command(
-        &mut self,
-        app: &mut Caller,
-        run: &Run<'_>,
-    ) -> Result<CommandResult, String> {
-        let Strategy::Directory(directory) = &mut self.strategy else {
-            return Err(NOT_A_DIRECTORY.to_owned());
-        };
-        directory
-            .points()
-            .run_command(run, app, &self.tracker.health)
-            .await
+    /// Stops a `Directory` app and keeps its files before the next version replaces them. Returns false
+    /// if the files must not be used. Other apps keep running.
+    pub(crate) async fn stop_app(&mut self, at: RestartPoint) -> bool {
+        if self.is_directory() {
+            self.forget_state();
+            let Some(_stopped) = self.stop(at).await else {
+                return false;
+            };
+            self.keep_files(Purpose::Handover).await;
+        }
+        true
     }
 
-    /// Runs a `Directory` app once on the old version's files, and takes a snapshot of the result.
-    pub(crate) async fn migrate_files(
-        &mut self,
-        app: &mut Caller,
-        source: &Arc<DirectorySnapshots>,
-        summary: Summary,
-    ) -> Result<Digest, String> {
-        let Strategy::Directory(directory) = &mut self.strategy else {
-            return Err(NOT_A_DIRECTORY.to_owned());
-        };
-        let points = directory.points();
-        points
-            .migrate(source, summary, app, &self.tracker.health)
-            .await
-    }
-
-    /// Puts the first restart point after `call`, for an app that was converted from `Memory` to
-    /// `Directory`.
+    /// Rule 75: puts the first restart point after `call`, for an app that was converted from `Memory`.
+    /// The earlier calls ran in a single process, so every replay must run them in one too.
     pub(crate) fn convert_after(&mut self, call: u64) {
-        if let Strategy::Directory(directory) = &mut self.strategy {
-            directory.points().convert_after(call);
+        if self.is_directory() {
+            self.directory.placement.begin_after(call);
         }
     }
 
-    /// Restarts a `Directory` app from a snapshot in `scratch`. It must be rebuilt afterwards.
+    fn require_directory(&self) -> Result<(), &'static str> {
+        self.is_directory().then_some(()).ok_or(NOT_A_DIRECTORY)
+    }
+
+    /// Rule 94: runs the command in place of the stopped app, until all of its processes have ended. It runs on
+    /// restored
+    /// files, which are never recorded as those of a serving app, so its changes reach neither the
+    /// kept files nor a replay.
+    pub(crate) async fn run_command(&mut self, run: &Run<'_>) -> Result<CommandResult, String> {
+        self.require_directory()?;
+        let stopped = self.kill().await;
+        let health = self.health.clone();
+        let restored = self.replace_files((&health, 0), Some(run.files.clone()));
+        let restored = restored.await;
+        restored
+            .map_err(|error| format!("Preparing the files for the command failed: {error}."))?;
+        self.health
+            .rebuilding("Running an administrator's command.");
+        let confined = self
+            .app
+            .inputs()
+            .start_command(run.label, run.files.1.point.time);
+        confined
+            .map_err(|error| format!("The command's connections cannot be blocked: {error}."))?;
+        let result = self
+            .directory
+            .command_files
+            .run(stopped, run.command, run.limit)
+            .await;
+        // The supervisor connects again once it has ended all processes of the command.
+        drop(self.kill().await);
+        result.map_err(|error| format!("The command could not be started: {error}."))
+    }
+
+    /// Restarts the app in the trial of a conversion, to find out whether its files hold its state. It must be
+    /// rebuilt afterwards. The snapshot goes to `scratch`, so that
+    /// no rebuild starts from it, not even after a crash.
     pub(crate) async fn rehearse(
         &mut self,
-        app: &mut Caller,
         scratch: &Snapshots,
         point: RestartPoint,
     ) -> Result<Instance, String> {
-        let (Strategy::Directory(directory), Some(scratch)) =
-            (&mut self.strategy, scratch.directories().cloned())
-        else {
-            return Err(NOT_A_DIRECTORY.to_owned());
+        self.require_directory()?;
+        let scratch = scratch.directories().cloned().ok_or(NOT_A_DIRECTORY)?;
+        self.forget_state();
+        self.replayer.observe(Event::Stopped);
+        let stopped = self.stop(point).await.ok_or(
+            "The app did not stop cleanly, so its files may lack acknowledged writes. Make it exit \
+             with status 0 on SIGTERM, or declare it crash-safe.",
+        )?;
+        let capture = move || {
+            scratch.clear();
+            let captured = scratch.capture(point).map(|()| scratch.newest_summary());
+            scratch.clear();
+            scratch.collect_garbage().and(captured)
         };
-        self.tracker.state = AppState::Unknown;
-        self.tracker.replayer.observe(Event::Stopped);
-        let points = directory.points();
-        points
-            .rehearse(scratch, point, app, &self.tracker.health)
-            .await
+        let summary = run_blocking(capture).await;
+        let summary = summary.map_err(|error| format!("The app gave no snapshot: {error}."))?;
+        if summary.is_none_or(|it| it.bytes == 0) {
+            return Err(
+                "The app has written nothing to its directory, so a restart would lose all its \
+                 state. Check where it keeps its files, or keep the state type Memory."
+                    .to_owned(),
+            );
+        }
+        let started = self.start(stopped, Some(point), Duration::ZERO);
+        let failed = "The app exited while it started on its own files. See its log.";
+        started.await.map_err(|_| failed.to_owned())
     }
 
-    /// Starts a `Directory` app from the snapshot that [`Self::migrate_files`] has taken.
-    pub(crate) async fn start_migrated(&mut self, app: &mut Caller) -> Result<(), String> {
-        let Strategy::Directory(directory) = &mut self.strategy else {
-            return Err(NOT_A_DIRECTORY.to_owned());
-        };
-        let points = directory.points();
-        let (instance, applied) = points.start_migrated(app, &self.tracker.health).await?;
-        self.tracker.state.set_applied(instance, applied);
-        Ok(())
+    /// Starts the app on a copy of the old version's files, stops it once it is up, and returns the
+    /// digest of its snapshot.
+    pub(crate) async fn migrate_files(
+        &mut self,
+        source: &Arc<DirectorySnapshots>,
+        summary: Summary,
+    ) -> Result<Digest, String> {
+        self.require_directory()?;
+        let point = summary.point;
+        for _ in 0..MAX_STARTS {
+            let stopped = self.kill().await;
+            let old = Some((Arc::clone(source), summary.clone()));
+            let health = self.health.clone();
+            let imported = self.replace_files((&health, 0), old).await;
+            imported
+                .map_err(|error| format!("Copying the old version's files failed: {error}."))?;
+            self.app.inputs().start_migration(point.time);
+            let instance = self.launch(stopped);
+            let up = self
+                .app
+                .prober()
+                .wait_for_start(&instance, &self.health, Duration::ZERO);
+            if !up.await {
+                continue;
+            }
+            let Ok(_stopped) = self.stop_for(Occasion::Migration, point).await else {
+                continue;
+            };
+            let store = Arc::clone(&self.directory.store);
+            let captured = run_blocking(move || store.capture(point)).await;
+            captured.map_err(|error| format!("The new version gave no snapshot: {error}."))?;
+            if let Some(own) = self.directory.store.summary_at(point.sequence) {
+                return Ok(own.digest());
+            }
+        }
+        Err(format!(
+            "The new version exited {MAX_STARTS} times while it started on the old version's \
+             files. See its log."
+        ))
+    }
+
+    /// Starts the app from the newest snapshot.
+    pub(crate) async fn start_migrated(&mut self) -> Result<(), String> {
+        self.require_directory()?;
+        for _ in 0..MAX_STARTS {
+            let stopped = self.kill().await;
+            let point = self.restore_files(0).await;
+            let point = point.ok_or("The new version's snapshot is corrupt; check the disk.")?;
+            let started = self.start(stopped, Some(point), Duration::ZERO);
+            if let Ok(instance) = started.await {
+                if let Some(readers) = &mut self.directory.readers {
+                    readers.prove(&self.app).await?;
+                }
+                self.phase.run(instance, point.ordinal);
+                return Ok(());
+            }
+        }
+        Err(format!(
+            "The new version exited {MAX_STARTS} times while it started on the files that it had \
+             migrated. See its log."
+        ))
     }
 }

@@ -238,7 +238,7 @@ impl Process {
         }
         self.telemetry.metrics().reader_starts.inc();
         let instances = self.app.shared_instances();
-        let instance = self.supervisor.start(stopped, instances).await;
+        let instance = self.supervisor.start(stopped, instances);
         let (prober, target) = (self.app.prober().clone(), instance.clone());
         let probe = tokio::spawn(async move {
             let unseen = Health::new(watch::Sender::default());

@@ -61,20 +61,14 @@ impl Voids {
 }
 
 impl Replayer {
-    pub(crate) fn follow_votes(&mut self, voids: Voids) {
-        self.voids = Some(voids);
-    }
-
     /// Counts the votes up to the batch that is about to be executed.
     pub(crate) async fn count_votes(&mut self, batch: &Execution) -> Result<(), ReplayError> {
-        if self.voids.as_mut().is_none_or(|it| it.log.passes(batch)) {
+        if self.voids.log.passes(batch) {
             return Ok(());
         }
         self.read_votes(batch.sequence, None).await?;
-        if let Some(voids) = &mut self.voids {
-            voids.log.count(batch, &voids.chain.borrow());
-            voids.publish_log();
-        }
+        self.voids.log.count(batch, &self.voids.chain.borrow());
+        self.voids.publish_log();
         Ok(())
     }
 
@@ -85,9 +79,7 @@ impl Replayer {
         applied: u64,
         health: &Health,
     ) -> Result<(), ReplayError> {
-        let Some(voids) = &mut self.voids else {
-            return Ok(());
-        };
+        let voids = &mut self.voids;
         voids.blocker = None;
         voids.view.send_modify(|it| it.blocker = None);
         self.read_votes(first, Some(health)).await?;
@@ -100,9 +92,7 @@ impl Replayer {
         from: Sequence,
         health: Option<&Health>,
     ) -> Result<(), ReplayError> {
-        let Some(voids) = &mut self.voids else {
-            return Ok(());
-        };
+        let voids = &mut self.voids;
         loop {
             let (history, chain) = (Arc::clone(&self.history), voids.chain.borrow().clone());
             let mut log = std::mem::take(&mut voids.log);
@@ -124,7 +114,7 @@ impl Replayer {
     /// An app that is past the deciding vote was checked there. A call whose body is pruned is final,
     /// because no replica can go back before it. So are those of [`Replayer::final_snapshot`].
     pub(crate) async fn executed_void(&mut self, applied: u64) -> Result<Option<u64>, ReplayError> {
-        let all = self.voids.iter().flat_map(|it| it.log.voids());
+        let all = self.voids.log.voids().iter();
         let pending = all.filter(|(_, void)| void.decided_at > applied);
         let mut pending: Vec<_> = pending.map(|(call, _)| *call).collect();
         if !pending.is_empty() {
@@ -159,7 +149,7 @@ impl Replayer {
     /// lacks, so all would give it up at once.
     async fn final_snapshot(&self) -> Result<Option<Sequence>, ReplayError> {
         let floor = self.snapshots.floor().map(|it| it.sequence);
-        let recovered = self.voids.as_ref().and_then(Voids::last_recovery);
+        let recovered = self.voids.last_recovery();
         let installed = self.snapshots.newest().filter(|it| Some(*it) <= recovered);
         if installed <= floor {
             return Ok(floor);
@@ -180,25 +170,20 @@ impl Replayer {
     ) -> Result<bool, ReplayError> {
         self.read_votes(batch.next(), Some(health)).await?;
         let next = Position::new(batch.next().0, 0);
-        let had = |it: &Voids| it.log.excuses(next, ordinal);
-        Ok(self.voids.as_ref().is_some_and(had))
+        Ok(self.voids.log.excuses(next, ordinal))
     }
 
     /// The write that the next rebuild skips on trial. A correct member has voted for it.
     pub(crate) fn next_trial(&mut self) -> Option<u64> {
-        let voids = self.voids.take()?;
-        let log = &voids.log;
-        let is_voted = |it| log.done_without().contains(&it) || log.voids().contains_key(&it);
-        let trial = self.plan(|it| it.next_trial(is_voted));
-        self.voids = Some(voids);
-        trial
+        let log = &self.voids.log;
+        let is_voted = |call| log.done_without().contains(&call) || log.voids().contains_key(&call);
+        let trial = self.planner.next_trial(is_voted);
+        self.plan(|_| trial)
     }
 
     /// Whether the app lacks a failed write that is not void, so that other apps may have its effect.
     pub(crate) async fn has_done_without(&self) -> bool {
-        let Some(voids) = &self.voids else {
-            return false;
-        };
+        let voids = &self.voids;
         for call in self.planner.harmful().rev().take(MAX_LOOKUPS) {
             if let Ok(Judged::Dispensable(at, true)) = self.judge(call).await
                 && Some(Sequence(at.sequence())) > self.snapshots.newest()
@@ -211,17 +196,13 @@ impl Replayer {
     }
 
     pub(super) fn is_void(&self, item: &ExecutionItem) -> bool {
-        let has = |it: &Voids| it.log.voids().contains_key(&position(item));
-        self.voids.as_ref().is_some_and(has)
+        self.voids.log.voids().contains_key(&position(item))
     }
 
     /// Whether a certified batch lies between a void call and the vote that decided that.
     pub(crate) fn precedes_decision(&self, batch: &Execution) -> bool {
-        let (Some(voids), Some(last)) = (&self.voids, batch.items.iter().rev().find_map(ordinal))
-        else {
-            return false;
-        };
-        voids.log.voids_later(batch.sequence, last)
+        let last = batch.items.iter().rev().find_map(ordinal);
+        last.is_some_and(|last| self.voids.log.voids_later(batch.sequence, last))
             && batch.sequence <= self.history.last_certified()
     }
 
@@ -240,8 +221,7 @@ impl Replayer {
     }
 
     pub(super) fn is_excused(&self, item: &ExecutionItem, ordinal: u64) -> bool {
-        let excuses = |it: &Voids| it.log.excuses(position(item), ordinal);
-        self.voids.as_ref().is_some_and(excuses)
+        self.voids.log.excuses(position(item), ordinal)
     }
 
     /// The replay has stopped at this write, which an administrator may void.
@@ -251,9 +231,7 @@ impl Replayer {
             summary: summary(item),
             records: self.records_after(item.place.sequence),
         };
-        if let Some(voids) = &mut self.voids {
-            voids.blocker = Some(blocker);
-        }
+        self.voids.blocker = Some(blocker);
     }
 
     /// The position and outcome of each record that follows a request. These few reads may block, because
@@ -281,10 +259,8 @@ impl Replayer {
 
     /// Whether the write at which the last replay stopped has become void. It is reported once.
     pub(crate) fn is_unblocked(&mut self) -> bool {
-        self.voids.as_mut().is_some_and(|voids| {
-            let is_void = |it: &mut Blocker| voids.log.voids().contains_key(&it.call);
-            voids.blocker.take_if(is_void).is_some()
-        })
+        let is_void = |blocker: &mut Blocker| self.voids.log.voids().contains_key(&blocker.call);
+        self.voids.blocker.take_if(is_void).is_some()
     }
 
     /// Publishes for which calls this replica votes.
@@ -294,19 +270,16 @@ impl Replayer {
             self.observe(Event::UpToDate);
             dispensable = self.dispensable().await;
         }
-        if let Some(voids) = &self.voids {
-            let blocker = voids.blocker.clone().filter(|_| stopped);
-            let publish = |it: &mut VoidView| (it.dispensable, it.blocker) = (dispensable, blocker);
-            voids.view.send_modify(publish);
-        }
+        let blocker = self.voids.blocker.clone().filter(|_| stopped);
+        self.voids
+            .view
+            .send_modify(|view| (view.dispensable, view.blocker) = (dispensable, blocker));
     }
 
     /// Rule 60: the reads and failed writes without which the app gave only certified responses.
     /// Calls that a snapshot covers need no vote.
     async fn dispensable(&mut self) -> BTreeSet<Position> {
-        let Some(voids) = &mut self.voids else {
-            return BTreeSet::new();
-        };
+        let voids = &mut self.voids;
         let calls = self.planner.unmissed();
         voids.judged.retain(|call, _| calls.contains(call));
         let unjudged = calls.iter().filter(|it| !voids.judged.contains_key(it));
@@ -320,9 +293,7 @@ impl Replayer {
                 Ok(Judged::Uncertified) | Err(_) => {}
             }
         }
-        let Some(voids) = &mut self.voids else {
-            return BTreeSet::new();
-        };
+        let voids = &mut self.voids;
         voids.judged.extend(judged);
         let positions = voids.judged.values().flatten().copied();
         let is_open = |it: &Position| {

@@ -13,7 +13,7 @@ use byzantine_store::directory_snapshots::{DirectorySnapshots, RestartPoint, Sum
 use super::Switching;
 use super::new_version::SHOWN_PATHS;
 use crate::Executor;
-use crate::lifecycle::restart_points::Run;
+use crate::lifecycle::switch::Run;
 use crate::switch_role::Role;
 
 /// One run of a command may take `rollout.maxPause` divided by this. That leaves time for the two
@@ -125,7 +125,7 @@ impl Executor {
     }
 
     async fn run_once(&mut self, run: &Run<'_>, is_trial: bool) -> Result<(), String> {
-        let mut result = self.lifecycle.run_command(&mut self.app, run).await?;
+        let mut result = self.lifecycle.run_command(run).await?;
         (result.label, result.is_trial) = (run.label.to_owned(), is_trial);
         let switching = self.switching.as_ref().ok_or("no switch is possible")?;
         switching.judge(&result, run.limit)

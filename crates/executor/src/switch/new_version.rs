@@ -13,11 +13,10 @@ use byzantine_store::snapshots::{Snapshots, Stored};
 use byzantine_store::version_settings::is_conversion;
 
 use super::{Switching, compare_paths};
-use crate::app::caller::Caller;
 use crate::app::instance::Instance;
 use crate::app::probe::LONGEST_PAUSE;
 use crate::lifecycle::Lifecycle;
-use crate::lifecycle::restart_points::MAX_STARTS;
+use crate::lifecycle::directory::MAX_STARTS;
 use crate::lifecycle::upload::{Cause, upload};
 use crate::snapshots::take_snapshot;
 use crate::switch_role::{Pause, Reached, Role};
@@ -33,19 +32,13 @@ const STATE_IN_MEMORY: &str = "Every restart point would lose what the app keeps
 
 /// An app version other than the one that the service currently runs.
 pub(super) struct Candidate<'a> {
-    app: &'a mut Caller,
     lifecycle: &'a mut Lifecycle,
     switching: &'a Switching,
 }
 
 impl<'a> Candidate<'a> {
-    pub(super) const fn new(
-        app: &'a mut Caller,
-        lifecycle: &'a mut Lifecycle,
-        switching: &'a Switching,
-    ) -> Self {
+    pub(super) const fn new(lifecycle: &'a mut Lifecycle, switching: &'a Switching) -> Self {
         Self {
-            app,
             lifecycle,
             switching,
         }
@@ -95,8 +88,9 @@ impl<'a> Candidate<'a> {
         if let Some(why) = settings.obstacle(&roles.chain(), handover, ledger.first_bodies()) {
             return Err(why);
         }
-        let kind = self.app.kind();
-        let has_snapshots = kind == StateKind::Directory || self.app.snapshot_path().is_some();
+        let kind = self.lifecycle.app.kind();
+        let has_snapshots =
+            kind == StateKind::Directory || self.lifecycle.app.snapshot_path().is_some();
         let obstacle = match handover {
             Handover::Nothing if kind != StateKind::None => {
                 "The switch hands over no state, but the new version has some (app.state.type)."
@@ -121,7 +115,7 @@ impl<'a> Candidate<'a> {
     /// Returns why the version has failed, if it has.
     async fn replay(&mut self) -> Option<String> {
         let roles = self.switching.roles.clone();
-        if self.app.kind() != StateKind::Directory {
+        if self.lifecycle.app.kind() != StateKind::Directory {
             tokio::select! {
                 up = self.wait_until_up() => if let Err(why) = up { return Some(why) },
                 () = roles.clone().until(|it| it.candidacy().is_none()) => return None,
@@ -137,13 +131,13 @@ impl<'a> Candidate<'a> {
                 break None;
             }
             self.lifecycle.advance(tip.sequence, tip.ordinal);
-            self.lifecycle.check_app(self.app).await;
-            self.lifecycle.catch_up(self.app).await;
+            self.lifecycle.check_app().await;
+            self.lifecycle.catch_up().await;
             if let Some(why) = self.lifecycle.mismatch() {
                 break Some(why);
             }
             let sequence = role.pause().map_or(tip.sequence, |it| it.sequence);
-            let passed = tip.sequence >= sequence && self.lifecycle.up_to_date(self.app).is_some();
+            let passed = tip.sequence >= sequence && self.lifecycle.up_to_date().is_some();
             // A single provider has no separate trial, so it compares during the pause.
             if passed && compares && (role.pause().is_none() || is_single) {
                 compares = false;
@@ -182,22 +176,27 @@ impl<'a> Candidate<'a> {
             ledger,
             ..
         } = self.switching;
-        let current = self.lifecycle.up_to_date(self.app);
+        let current = self.lifecycle.up_to_date();
         let (instance, ordinal) = current.ok_or("The app exited after the replay. See its log.")?;
         let point = RestartPoint {
             sequence,
             ordinal,
-            time: self.app.inputs().not_before_first_start(ledger.time().0),
+            time: self
+                .lifecycle
+                .app
+                .inputs()
+                .not_before_first_start(ledger.time().0),
         };
         let scratch = versions.handover(roles.label());
         let scratch = scratch.map_err(|error| error.to_string())?;
         let paths = settings.compare_paths();
-        let before = compare_paths::read_all(self.app, &instance, paths, point).await;
+        let before =
+            compare_paths::read_all(&mut self.lifecycle.app, &instance, paths, point).await;
         let before = before.map_err(|why| {
             format!("{why}. Name paths that show the app's state without credentials.")
         })?;
-        let instance = self.lifecycle.rehearse(self.app, &scratch, point).await?;
-        let after = compare_paths::read_all(self.app, &instance, paths, point).await;
+        let instance = self.lifecycle.rehearse(&scratch, point).await?;
+        let after = compare_paths::read_all(&mut self.lifecycle.app, &instance, paths, point).await;
         let after = after.map_err(|why| format!("After a restart, {why}. {STATE_IN_MEMORY}"))?;
         let mut all = paths.iter().zip(before.iter().zip(&after));
         match all.find(|(_, (before, after))| before != after) {
@@ -296,7 +295,7 @@ impl<'a> Candidate<'a> {
             let summary = store
                 .summary_at(sequence)
                 .ok_or_else(|| missing(sequence))?;
-            return self.lifecycle.migrate_files(self.app, store, summary).await;
+            return self.lifecycle.migrate_files(store, summary).await;
         }
         let stored = source
             .stored_at(sequence)
@@ -304,7 +303,7 @@ impl<'a> Candidate<'a> {
         let point = RestartPoint {
             sequence,
             ordinal: stored.manifest.ordinal,
-            time: self.app.inputs().not_before_first_start(time),
+            time: self.lifecycle.app.inputs().not_before_first_start(time),
         };
         let loaded = self.upload(source, &stored, Some(point.time)).await;
         let instance = loaded.map_err(|why| {
@@ -312,7 +311,7 @@ impl<'a> Candidate<'a> {
             format!("The new version did not load the snapshot of sequence {sequence}: {why}.")
         })?;
         let own = self.lifecycle.snapshots();
-        let taken = take_snapshot(&own, self.app, &instance, point).await;
+        let taken = take_snapshot(&own, &mut self.lifecycle.app, &instance, point).await;
         let taken = taken.map_err(|why| format!("The new version gave no snapshot: {why}."))?;
         Ok(taken.digest())
     }
@@ -328,7 +327,7 @@ impl<'a> Candidate<'a> {
             // Nothing else collects the garbage of this store yet.
             let collected = run_blocking(move || store.collect_garbage()).await;
             collected.map_err(|error| error.to_string())?;
-            return self.lifecycle.start_migrated(self.app).await;
+            return self.lifecycle.start_migrated().await;
         }
         let stored = own.stored_at(sequence).ok_or_else(|| missing(sequence))?;
         let loaded = self.upload(&own, &stored, None).await;
@@ -351,12 +350,12 @@ impl<'a> Candidate<'a> {
         loop {
             let instance = self.wait_until_up().await?;
             self.lifecycle.health().rebuilding("Loading a snapshot.");
-            self.app.instances().mark_used(&instance);
+            self.lifecycle.app.instances().mark_used(&instance);
             if let Some(time) = migration {
-                self.app.wait_until_idle().await;
-                self.app.inputs().migrate_now(time);
+                self.lifecycle.app.wait_until_idle().await;
+                self.lifecycle.app.inputs().migrate_now(time);
             }
-            match upload(store, stored, self.app, &instance).await {
+            match upload(store, stored, &mut self.lifecycle.app, &instance).await {
                 Ok(()) => return Ok(instance),
                 Err(it) if it.cause != Cause::Interrupted || attempts == MAX_STARTS => {
                     return Err(it.why);
@@ -368,7 +367,7 @@ impl<'a> Candidate<'a> {
 
     /// Waits until the app is healthy. Fails if it keeps exiting before that.
     async fn wait_until_up(&self) -> Result<Instance, String> {
-        let instances = self.app.instances();
+        let instances = self.lifecycle.app.instances();
         let crashes = async {
             let mut seen = Vec::new();
             while seen.len() <= MAX_STARTS {
@@ -380,7 +379,7 @@ impl<'a> Candidate<'a> {
             }
         };
         tokio::select! {
-            instance = self.app.prober().wait_until_up(self.lifecycle.health()) => Ok(instance),
+            instance = self.lifecycle.app.prober().wait_until_up(self.lifecycle.health()) => Ok(instance),
             () = crashes => Err(format!(
                 "The new version exited {MAX_STARTS} times before it was healthy. See its log."
             )),

@@ -67,7 +67,7 @@ impl Executor {
 
     /// Whether the app was stopped for the pause, which has not ended.
     pub(crate) fn is_resting(&self) -> bool {
-        self.app.kind() == StateKind::Directory
+        self.lifecycle.app.kind() == StateKind::Directory
             && self.lifecycle.is_unknown()
             && self.switching.as_ref().is_some_and(|switching| {
                 matches!(&switching.last_role, Some((role @ Role::Paused(_), None))
@@ -92,10 +92,10 @@ impl Executor {
                 snapshot: None,
             }));
         }
-        let (instance, ordinal) = self.lifecycle.up_to_date(&self.app)?;
+        let (instance, ordinal) = self.lifecycle.up_to_date()?;
         let point = self.point(sequence, ordinal, time.0);
         if let Ordered::Command(command) = command {
-            if !self.lifecycle.stop_app(&mut self.app, point).await {
+            if !self.lifecycle.stop_app(point).await {
                 return None;
             }
             if let Err(why) = self.apply(&command, switch, (role, point)).await {
@@ -132,13 +132,13 @@ impl Executor {
             return None;
         }
         self.lifecycle.advance(pause.sequence, pause.ordinal);
-        self.lifecycle.catch_up(&mut self.app).await;
-        let current = self.lifecycle.up_to_date(&self.app);
+        self.lifecycle.catch_up().await;
+        let current = self.lifecycle.up_to_date();
         let (instance, _) = current.filter(|(_, applied)| *applied == pause.ordinal)?;
         let point = self.point(pause.sequence, pause.ordinal, pause.time);
         // The pause is not a restart point in the log, so the old version can continue only after a
         // rebuild.
-        if !self.lifecycle.stop_app(&mut self.app, point).await {
+        if !self.lifecycle.stop_app(point).await {
             return None;
         }
         if let Ordered::Command(command) = command
@@ -153,7 +153,7 @@ impl Executor {
         RestartPoint {
             sequence,
             ordinal,
-            time: self.app.inputs().not_before_first_start(time),
+            time: self.lifecycle.app.inputs().not_before_first_start(time),
         }
     }
 
@@ -187,7 +187,7 @@ impl Executor {
         let store = self.handover()?;
         store.clear();
         let Some(directories) = store.directories().cloned() else {
-            let taken = take_snapshot(&store, &self.app, instance, point).await;
+            let taken = take_snapshot(&store, &self.lifecycle.app, instance, point).await;
             return taken.map(|manifest| manifest.digest());
         };
         let export = move || {

@@ -13,7 +13,7 @@ use byzantine_status::Cause;
 use byzantine_store::directory_snapshots::{RestartPoint, Topic};
 use tokio::time::Instant;
 
-use super::RestartPoints;
+use super::directory::Directory;
 use crate::app::health::Health;
 
 /// After failed stops at this many restart points in a row, or at fewer that span as many calls,
@@ -23,7 +23,7 @@ const TRIED_POINTS: u64 = 4;
 /// How long a replica waits for the other members before its health reports the wait.
 const SILENT_WAIT: Duration = Duration::from_secs(2);
 
-impl RestartPoints {
+impl Directory {
     /// Decides how the next restart point is passed, and skips it if it is one to skip.
     pub(crate) async fn approach(&mut self, point: RestartPoint, health: &Health) -> PointStep {
         if !self.store.skipped_points().contains(point.ordinal) {

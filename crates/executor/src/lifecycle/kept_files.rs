@@ -10,6 +10,7 @@ use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_proof::Digest;
 use byzantine_recovery::differences;
 use byzantine_recovery::directory::{self, CheckStep, CopyStep, Event, Permit, View};
+use byzantine_recovery::replay;
 use byzantine_store::directory_snapshots::{
     DirectorySnapshots, Ended, Offer, RestartPoint, Summary, Topic,
 };
@@ -17,10 +18,15 @@ use byzantine_store::disk_space::is_full;
 use byzantine_store::serving_record::{Extent, Held};
 use tokio::sync::watch;
 
-use super::{RESTORE_PAUSE, RestartPoints};
+use super::Lifecycle;
+use super::directory::{Directory, RESTORE_PAUSE};
+use super::phase::Phase;
 use crate::app::caller::Caller;
 use crate::app::health::Health;
 use crate::app::instance::Instance;
+
+const OFFERED: &str = "The app was stopped in order by `byz recover --from-files`, and its files are \
+    kept.";
 
 /// The interval at which the peers' reports about their kept files are polled.
 const CHECK_PAUSE: Duration = Duration::from_millis(100);
@@ -36,7 +42,7 @@ pub(super) enum Purpose<'a> {
 }
 
 /// The result of comparing a replay's files with the kept files.
-pub(crate) enum Checked {
+enum Checked {
     Passed,
     Rebuild,
     /// The app must be halted, for this reason.
@@ -62,31 +68,17 @@ fn waiting_for_copy(error: &SnapshotError) -> String {
     )
 }
 
-impl RestartPoints {
-    async fn view(&self) -> View {
-        let mut view = self.store.view();
-        view.can_request = self.placement.do_peers_report();
-        view.needs_vouchers = self.report.differences().is_active();
-        if let Some(kept) = &mut view.kept {
-            let lacks = self.placement.has_acknowledged_write_after(kept.finished);
-            kept.is_complete = !lacks.await;
-        }
-        view
-    }
-
+impl Lifecycle {
     /// Copies the files of the stopped app if the member requires it, and returns the member's
     /// permit to replace them. If the copy fails, a rebuild waits and retries, and a handover
     /// returns `None`.
-    pub(super) async fn keep_files(
-        &self,
-        app: &mut Caller,
-        purpose: Purpose<'_>,
-    ) -> Option<Permit> {
+    pub(super) async fn keep_files(&mut self, purpose: Purpose<'_>) -> Option<Permit> {
         let (health, due) = match purpose {
             Purpose::Rebuild(health, due) => (Some(health), due),
             Purpose::Handover => (None, 0),
         };
-        let (held, extent) = match app.serving().held() {
+        let directory = &*self.directory;
+        let (held, extent) = match self.app.serving().held() {
             Held::Unknown => (directory::Held::Unknown(due), Extent::default()),
             Held::Unfinished => (directory::Held::Unfinished, Extent::default()),
             Held::Served(it) if it.is_outvoted => (directory::Held::Outvoted(it.begun), it),
@@ -95,18 +87,20 @@ impl RestartPoints {
         let ended = match purpose {
             Purpose::Handover => Some(Ended::HandedOver),
             Purpose::Rebuild(..) => {
-                let read = app
+                let read = self
+                    .app
                     .serving()
                     .open_read()
-                    .filter(|_| self.stops.is_crash_safe());
-                let saved = app.serving().has_saved().then_some(Ended::Saved);
+                    .filter(|_| directory.stops.is_crash_safe());
+                let saved = self.app.serving().has_saved().then_some(Ended::Saved);
                 read.map(Ended::Reading).or(saved)
             }
         };
-        let (point_state, mut why) = (self.store.point_state(), None);
+        self.phase.enter(Phase::Keeping);
+        let (point_state, mut why) = (directory.store.point_state(), None);
         point_state.tell(Event::Stopped);
         loop {
-            let (store, view) = (Arc::clone(&self.store), self.view().await);
+            let (store, view) = (Arc::clone(&directory.store), directory.view().await);
             let step = point_state.member().before_replacing(held, &view);
             match step {
                 CopyStep::Replace(permit) => return Some(permit),
@@ -119,7 +113,7 @@ impl RestartPoints {
                     if let Some(health) = health.filter(|_| why.is_none()) {
                         health.rebuilding("Keeping a copy of the app's files.");
                     }
-                    let error = self.copy(extent, ended, due).await.err();
+                    let error = directory.copy(extent, ended, due).await.err();
                     if let Some(error) = error.as_ref().filter(|_| why.is_none()) {
                         tracing::warn!(%error, "cannot keep a copy of the app's files");
                     }
@@ -132,6 +126,170 @@ impl RestartPoints {
                 }
             }
         }
+    }
+
+    /// Replaces the files of the stopped app with the snapshot `source`, or else with the newest
+    /// snapshot.
+    pub(super) async fn replace_files(
+        &mut self,
+        (health, due): (&Health, u64),
+        source: Option<(Arc<DirectorySnapshots>, Summary)>,
+    ) -> Result<Option<RestartPoint>, SnapshotError> {
+        let permit = self.keep_files(Purpose::Rebuild(health, due)).await;
+        let permit = permit.expect("a rebuild waits for the permission");
+        self.phase.enter(Phase::Restoring);
+        let directory = &*self.directory;
+        if source.is_none() {
+            directory.await_floor(health).await;
+        }
+        let is_uncopied = self.app.serving().has_served() && directory.store.kept().is_none();
+        // Partly restored files must never be mistaken for those of a serving app.
+        while let Err(error) = self.app.serving().begin_restore()
+            && self.app.serving().has_served()
+        {
+            health.unhealthy(format!(
+                "Recording that the app's files are restored failed: {error}. Check the disk."
+            ));
+            tokio::time::sleep(RESTORE_PAUSE).await;
+        }
+        health.rebuilding("Restoring the app's files.");
+        directory.store.withdraw_warning(Topic::OtherFiles);
+        let store = Arc::clone(&directory.store);
+        let replace =
+            move || store.replace_roots(permit, source.as_ref().map(|it| (&*it.0, &it.1)));
+        let replaced = run_blocking(replace).await?;
+        if let Some(edits) = replaced.edits.filter(|_| is_uncopied) {
+            let warning = format!(
+                "the app was started from its last snapshot, which has replaced files that had \
+                 changed without a request: {edits}. Change the app's data only through requests, or with `byz exec`"
+            );
+            directory.store.warn(Topic::ReplacedFiles, warning);
+        }
+        Ok(replaced.point)
+    }
+
+    /// Rule 86: compares the app's files with the kept files if that is due. Returns true if it
+    /// was.
+    pub(super) async fn check_files_if_due(&mut self) -> bool {
+        let (instance, applied) = match self.phase.get() {
+            Phase::Running { instance, applied } if self.directory.is_check_due(*applied) => {
+                (instance.clone(), *applied)
+            }
+            _ => return false,
+        };
+        match self.directory.check_files(&self.health).await {
+            Checked::Passed => self.health.rebuilding("The app is catching up."),
+            Checked::Rebuild => {
+                self.replayer.observe(replay::Event::Stopped);
+                self.forget_state();
+            }
+            Checked::Held(why) => {
+                // A snapshot from this replay would be mistaken for a later one, and end the halt.
+                self.directory.discard_uncertified().await;
+                self.halt_stopped(instance, applied, why);
+            }
+        }
+        true
+    }
+
+    /// Rule 84: records that the app serves, if it has executed every call. Has the app rebuilt if
+    /// the other replicas have certified different files.
+    pub(super) fn note_if_serving(&mut self) {
+        let is_up_to_date = |it: &u64| !self.starting && *it >= self.due;
+        let Some(applied) = self.applied().filter(is_up_to_date) else {
+            return;
+        };
+        self.directory.is_muted = false;
+        if !self
+            .directory
+            .note_serving(&mut self.app, &self.health, applied)
+        {
+            tracing::warn!("the other replicas have certified other files; rebuilding the app");
+            self.replayer.observe(replay::Event::Stopped);
+            self.forget_state();
+        }
+    }
+
+    /// Halts the serving app if the administrator has asked for its files: stops it cleanly, or else
+    /// kills it, and keeps them.
+    pub(super) async fn offer_files(&mut self) {
+        if let Phase::Running { instance, applied } = self.phase.get()
+            && self.directory.take_offer(&mut self.app, *applied)
+        {
+            let (instance, ordinal, health) = (instance.clone(), *applied, self.health.clone());
+            health.rebuilding("Stopping the app to keep its files.");
+            let (sequence, time) = (
+                self.executing,
+                self.directory.placement.time_of(ordinal).await,
+            );
+            let _stopped = match self
+                .stop(RestartPoint {
+                    sequence,
+                    ordinal,
+                    time,
+                })
+                .await
+            {
+                Some(stopped) => stopped,
+                None => self.kill().await,
+            };
+            self.keep_files(Purpose::Rebuild(&health, ordinal)).await;
+            self.halt_stopped(instance, ordinal + 1, OFFERED.to_owned());
+        }
+    }
+
+    /// Rule 85: if the app's replay has differed, starts the app on the files that the administrator
+    /// has approved, as a trial. It stays halted, and gets no calls.
+    pub(super) async fn try_files(&mut self) {
+        let (Phase::Halted { instance }, true) = (self.phase.get(), self.directory.has_differed)
+        else {
+            return;
+        };
+        let halted = instance.clone();
+        if let Some(instance) = self.start_on_trial(halted).await {
+            self.phase.enter(Phase::Halted { instance });
+        }
+    }
+
+    /// Returns the last instance, or `None` if no trial is due.
+    async fn start_on_trial(&mut self, halted: Instance) -> Option<Instance> {
+        let store = Arc::clone(&self.directory.store);
+        let (digest, place) = store.point_state().member().trial()?;
+        let (files, point) = (
+            store.staged().filter(|files| files.digest() == digest)?,
+            place.into(),
+        );
+        let stopped = self.kill().await;
+        // The trial must not change the published health, which reports the differing replay.
+        let unseen = Health::new(watch::Sender::default());
+        let source = (Arc::clone(&store), Summary { point, ..files });
+        if let Err(error) = self.replace_files((&unseen, 0), Some(source)).await {
+            self.snapshots.note_trouble(&error.to_string());
+            store.point_state().tell(Event::Tried(digest, false));
+            return Some(halted);
+        }
+        self.app.inputs().start_at(Some(point));
+        let instance = self.launch(stopped);
+        let up = self
+            .app
+            .prober()
+            .wait_for_start(&instance, &unseen, Duration::ZERO);
+        let is_up = tokio::time::timeout(self.app.late_timeout(), up).await == Ok(true);
+        store.point_state().tell(Event::Tried(digest, is_up));
+        Some(self.app.instances().current().unwrap_or(instance))
+    }
+}
+
+impl Directory {
+    async fn view(&self) -> View {
+        let mut view = self.store.view();
+        view.can_request = self.placement.do_peers_report();
+        view.needs_vouchers = self.report.differences().is_active();
+        if let Some(kept) = &mut view.kept {
+            let lacks = self.placement.has_acknowledged_write_after(kept.finished);
+            kept.is_complete = !lacks.await;
+        }
+        view
     }
 
     async fn copy(
@@ -152,89 +310,23 @@ impl RestartPoints {
         run_blocking(keep).await
     }
 
-    /// Replaces the files of the stopped app with the snapshot `source`, or else with the newest
-    /// snapshot.
-    pub(super) async fn replace_files(
-        &self,
-        app: &mut Caller,
-        (health, due): (&Health, u64),
-        source: Option<(Arc<DirectorySnapshots>, Summary)>,
-    ) -> Result<Option<RestartPoint>, SnapshotError> {
-        let permit = self.keep_files(app, Purpose::Rebuild(health, due)).await;
-        let permit = permit.expect("a rebuild waits for the permission");
-        if source.is_none() {
-            self.await_floor(health).await;
-        }
-        let is_uncopied = app.serving().has_served() && self.store.kept().is_none();
-        // Partly restored files must never be mistaken for those of a serving app.
-        while let Err(error) = app.serving().begin_restore()
-            && app.serving().has_served()
-        {
-            health.unhealthy(format!(
-                "Recording that the app's files are restored failed: {error}. Check the disk."
-            ));
-            tokio::time::sleep(RESTORE_PAUSE).await;
-        }
-        health.rebuilding("Restoring the app's files.");
-        self.store.withdraw_warning(Topic::OtherFiles);
-        let store = Arc::clone(&self.store);
-        let replace =
-            move || store.replace_roots(permit, source.as_ref().map(|it| (&*it.0, &it.1)));
-        let replaced = run_blocking(replace).await?;
-        if let Some(edits) = replaced.edits.filter(|_| is_uncopied) {
-            let warning = format!(
-                "the app was started from its last snapshot, which has replaced files that had \
-                 changed without a request: {edits}. Change the app's data only through requests, or with `byz exec`"
-            );
-            self.store.warn(Topic::ReplacedFiles, warning);
-        }
-        Ok(replaced.point)
-    }
-
-    /// Stops the app and keeps its files before the next version replaces them. Returns false if
-    /// the files must not be used.
-    pub(crate) async fn hand_over(&mut self, at: RestartPoint, app: &mut Caller) -> bool {
-        let Some(_stopped) = self.stop(at, app).await else {
-            return false;
-        };
-        self.keep_files(app, Purpose::Handover).await;
-        true
-    }
-
     /// Whether the administrator has asked for the files of the app, whose last call is `applied`,
     /// so that it must be stopped now.
-    pub(crate) fn take_offer(&self, app: &mut Caller, applied: u64) -> bool {
+    pub(super) fn take_offer(&self, app: &mut Caller, applied: u64) -> bool {
         let snapshot = self.newest().filter(|_| app.serving().has_served());
         let mut member = self.store.point_state().member();
         member.take_offer() || snapshot.is_some_and(|it| member.take_pause(applied, it))
     }
 
-    /// Stops the app cleanly at `at`, or else kills it, and keeps its files for the administrator.
-    pub(crate) async fn offer_files(
-        &mut self,
-        mut at: RestartPoint,
-        app: &mut Caller,
-        health: &Health,
-    ) {
-        health.rebuilding("Stopping the app to keep its files.");
-        at.time = self.placement.time_of(at.ordinal).await;
-        let _stopped = match self.stop(at, app).await {
-            Some(stopped) => stopped,
-            None => self.kill().await,
-        };
-        self.keep_files(app, Purpose::Rebuild(health, at.ordinal))
-            .await;
-    }
-
-    /// Whether an app that [`Self::offer_files`] has stopped may run again, because its files are
+    /// Whether an app that [`Lifecycle::offer_files`] has stopped may run again, because its files are
     /// no longer needed.
-    pub(crate) fn may_resume(&self) -> bool {
+    pub(super) fn may_resume(&self) -> bool {
         let view = self.store.view();
         self.store.point_state().member().may_resume(&view)
     }
 
     /// Compares the app's files with the kept files, after a replay has reached the same call.
-    pub(crate) async fn check_files(&mut self, health: &Health) -> Checked {
+    async fn check_files(&mut self, health: &Health) -> Checked {
         let (store, mut paths) = (Arc::clone(&self.store), String::new());
         self.compare_after = None;
         loop {
@@ -288,7 +380,7 @@ impl RestartPoints {
     /// Records that the app serves, with every known call up to `applied` executed. Returns false
     /// if it must be rebuilt, because its replay gave files that differ both from the kept files
     /// and from a certified snapshot.
-    pub(crate) fn note_serving(&self, app: &mut Caller, health: &Health, applied: u64) -> bool {
+    pub(super) fn note_serving(&self, app: &mut Caller, health: &Health, applied: u64) -> bool {
         let kept = self.store.kept().map(|it| it.extent.finished);
         // Until the replay has passed the last call of the kept files, it may still differ.
         if kept > Some(applied) || self.compare_after.is_some() {
@@ -329,7 +421,7 @@ impl RestartPoints {
 
     /// Makes the kept files with `digest` the snapshot at `point`, as the members have agreed. If
     /// this replica lacks them, they are fetched.
-    pub(crate) fn adopt(&self, digest: Digest, point: RestartPoint) {
+    pub(super) fn adopt(&self, digest: Digest, point: RestartPoint) {
         self.store.save_unchosen(point.ordinal, digest);
         match self.store.adopt(point, digest) {
             Ok(()) => self.report.note_added(),
@@ -338,31 +430,5 @@ impl RestartPoints {
         let (ordinal, point_state) = (point.ordinal, self.store.point_state());
         tracing::warn!(%digest, ordinal, "the service continues from kept files");
         point_state.tell(Event::Adopted(digest, point.into()));
-    }
-
-    /// Starts the app on the approved files if a trial is due, and returns the instance, which gets
-    /// no calls.
-    pub(crate) async fn try_files(&mut self, app: &mut Caller) -> Option<Instance> {
-        let (digest, place) = self.store.point_state().member().trial()?;
-        let (files, point) = (
-            self.store.staged().filter(|it| it.digest() == digest)?,
-            place.into(),
-        );
-        let stopped = self.kill().await;
-        // The trial must not change the published health, which reports the differing replay.
-        let unseen = Health::new(watch::Sender::default());
-        let source = (Arc::clone(&self.store), Summary { point, ..files });
-        if let Err(error) = self.replace_files(app, (&unseen, 0), Some(source)).await {
-            self.report.note_trouble(&error.to_string());
-            self.store.point_state().tell(Event::Tried(digest, false));
-            return None;
-        }
-        app.inputs().start_at(Some(point));
-        let instance = self.supervisor.start(stopped, app.shared_instances()).await;
-        let prober = app.prober();
-        let up = prober.wait_for_start(&instance, &unseen, Duration::ZERO);
-        let is_up = tokio::time::timeout(app.late_timeout(), up).await == Ok(true);
-        self.store.point_state().tell(Event::Tried(digest, is_up));
-        Some(app.instances().current().unwrap_or(instance))
     }
 }

@@ -34,7 +34,7 @@ const READ_BATCHES: usize = 8;
 
 /// Tracks where the running app's next restart point lies, as far as the committed batches
 /// determine it.
-pub struct Placement {
+pub(super) struct Placement {
     finder: PointFinder,
     history: Arc<dyn History>,
     chain: watch::Receiver<Chain>,
@@ -46,7 +46,7 @@ pub struct Placement {
 impl Placement {
     /// Creates the placement, which publishes on `due` when the primary should propose an empty
     /// batch.
-    pub fn new(
+    pub(super) fn new(
         config: &StateDirectory,
         (history, chain): (Arc<dyn History>, watch::Receiver<Chain>),
         store: Arc<DirectorySnapshots>,
