@@ -307,7 +307,8 @@ impl Executor {
             let rules = self.lifecycle.app.rules(item.place);
             let base = rules.responder.admit(item.place, &item.request);
             let concluded = match (result, base) {
-                (Some(result), Ok(base)) if self.lifecycle.applied().is_some() => {
+                // An earlier read may have ended that instance, and caused a rebuild.
+                (Some(result), Ok(base)) if self.lifecycle.runs(&instance) => {
                     self.conclude(item, &base, instance.clone(), number, result)
                         .await
                 }

@@ -277,6 +277,11 @@ impl Lifecycle {
         self.phase.skip(ordinal);
     }
 
+    /// Whether this is the instance that gets calls.
+    pub(crate) fn runs(&self, given: &Instance) -> bool {
+        matches!(self.phase.get(), Phase::Running { instance, .. } if instance == given)
+    }
+
     /// Whether the app gets no calls until it is rebuilt.
     pub(crate) const fn is_halted(&self) -> bool {
         matches!(self.phase.get(), Phase::Halted { .. })
