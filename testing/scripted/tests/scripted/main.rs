@@ -3,4 +3,5 @@
 
 mod counter;
 mod lifecycle;
+mod random;
 mod replays;
