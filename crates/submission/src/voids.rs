@@ -24,5 +24,6 @@ pub struct Blocker {
     pub call: Position,
     /// Its method and path, safe to print.
     pub summary: String,
+    /// The position and outcome of each of its outcall records.
     pub records: Vec<RecordedOutcall>,
 }
