@@ -2,19 +2,12 @@
 
 It has one thread. If FAULTS/threaded exists at its start, only calls wait for one another.
 
-/hang     Never responds, and blocks all other requests.
 /stall    Blocks all requests while the file FAULTS/locked or FAULTS/locked-REPLICA exists.
 /explode  Responds, and then exits.
 /store    Gets a 500 without any effect while FAULTS/full exists, unless FAULTS/spared-REPLICA does.
 /heavy    Exits without any effect while FAULTS/scarce exists, unless FAULTS/spared-REPLICA does.
-          While FAULTS/stuck-REPLICA exists, it adds a line to that file and blocks like /hang.
-/fickle   While FAULTS/fickle-REPLICA exists, closes the connection at the counts 0 and 1 in turn.
-/quiet    Responds without the count.
-/regret   Takes effect, and gets a 500.
-/first    Gets a 500 without any effect unless the count is 0.
+          While FAULTS/stuck-REPLICA exists, it never responds, and blocks all other requests.
 /snapshot Gives the state on GET, and takes it on PUT.
-/skewed   Responds with a wrong count while the file FAULTS/skewed-REPLICA exists.
-          Exits if the count is 0 while FAULTS/fragile-REPLICA exists.
 """
 
 import json
@@ -28,11 +21,8 @@ HAS_FILE = sys.argv[1] in ("Durable", "Directory")
 FILE = Path(sys.argv[2], "count.json")
 FAULTS = Path(sys.argv[3])
 SPARED = FAULTS / f"spared-{os.environ['BYZANTINE_REPLICA']}"
-FRAGILE = FAULTS / f"fragile-{os.environ['BYZANTINE_REPLICA']}"
 LOCKS = [FAULTS / "locked", FAULTS / f"locked-{os.environ['BYZANTINE_REPLICA']}"]
 STUCK = FAULTS / f"stuck-{os.environ['BYZANTINE_REPLICA']}"
-SKEWED = FAULTS / f"skewed-{os.environ['BYZANTINE_REPLICA']}"
-FICKLE = FAULTS / f"fickle-{os.environ['BYZANTINE_REPLICA']}"
 ONE_CALL = threading.Lock()
 
 state: dict[str, int] = {"count": 0, "ordinal": 0}
@@ -53,17 +43,14 @@ class Counter(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["content-length"]))
         with ONE_CALL:
-            self.call(0 if sys.argv[1] == "None" else 1)
+            self.call(1)
 
     def do_PUT(self) -> None:
         state.update(json.loads(self.rfile.read(int(self.headers["content-length"]))))
         self.respond(None)
 
     def call(self, amount: int) -> None:
-        if self.path == "/hang":
-            threading.Event().wait()
         if self.path == "/heavy" and STUCK.exists():
-            STUCK.write_text(STUCK.read_text() + "blocked\n")
             threading.Event().wait()
         while self.path == "/stall" and any(lock.exists() for lock in LOCKS):
             threading.Event().wait(0.1)
@@ -72,23 +59,13 @@ class Counter(BaseHTTPRequestHandler):
         if self.path == "/store" and (FAULTS / "full").exists() and not SPARED.exists():
             self.respond("full", 500)
             return
-        if self.path == "/skewed" and FRAGILE.exists() and not state["count"]:
-            os._exit(1)
-        if self.path == "/fickle" and FICKLE.exists() and FICKLE.read_text() == str(state["count"]):
-            FICKLE.write_text(str(1 - state["count"]))
-            return
-        if self.path == "/first" and state["count"]:
-            self.respond("too late", 500)
-            return
         ordinal = int(self.headers["byzantine-ordinal"])
         if ordinal != state["ordinal"]:
             state.update(count=state["count"] + amount, ordinal=ordinal)
         if HAS_FILE:
             FILE.with_suffix(".draft").write_text(json.dumps(state))
             FILE.with_suffix(".draft").replace(FILE)
-        status = 500 if self.path == "/regret" else 200
-        skew = 10 if self.path == "/skewed" and SKEWED.exists() else 0
-        self.respond("done" if self.path == "/quiet" else state["count"] + skew, status)
+        self.respond(state["count"])
         if self.path == "/explode":
             os._exit(1)
 

@@ -17,9 +17,7 @@ class Dice(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def do_GET(self):
-        if self.path == "/ticket":
-            self.answer({"who": "anybody"}, [("x-ticket", uuid.uuid4().hex)])
-        elif self.path == "/everything":
+        if self.path == "/everything":
             body = {"id": uuid.uuid4().hex, "at": time.time()}
             self.answer(body, [(label, "1") for label in LABELS])
         else:

@@ -311,6 +311,14 @@ impl Service {
         }
     }
 
+    /// Kills a sidecar, and waits until the next one runs.
+    pub async fn replace_sidecar(&self, replica: u8) {
+        self.kill_when_back(replica, Part::Sidecar).await;
+        settle().await;
+        let runs = async || self.runs(replica, Part::Sidecar).then_some(());
+        eventually("the sidecar is back", runs).await;
+    }
+
     /// Makes a running sidecar stand still, as SIGSTOP does.
     pub fn pause(&self, replica: u8) {
         self.signals(replica)

@@ -24,23 +24,14 @@ process.on('SIGTERM', () => process.exit(0))";
 const IDLE: Duration = Duration::from_millis(2500);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_start_of_a_memory_app_gets_one_health_check() {
-    one_check_for_each_start("memory").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn each_start_of_a_directory_app_gets_one_health_check() {
-    one_check_for_each_start("directory").await;
-}
-
-async fn one_check_for_each_start(state: &str) {
     // Where npm may be missing, so may node.
     if Unmodified::install("express").is_none() {
         return;
     }
     let project = tempfile::tempdir().unwrap();
     let launch = Launch::command(&["node", "-e", APP]).in_project(project.path());
-    let options = ["--health-path", "/healthz", "--state", state];
+    let options = ["--health-path", "/healthz", "--state", "directory"];
     let mut service = launch.with_options(&options).start().await;
     rows(&service, "first").await;
     service.kill(1, Part::App);

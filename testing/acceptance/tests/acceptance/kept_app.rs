@@ -1,11 +1,8 @@
-//! What a sidecar keeps of its app: the connection after a body, and the instance after a restart.
+//! Whether a sidecar keeps the connection to its app after a request with a body.
 
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
-use byzantine_harness::eventually::within;
-use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch};
 use serde_json::json;
 
@@ -89,37 +86,4 @@ async fn only_a_known_library_keeps_its_connection_after_a_body() {
     assert!(go.current_dir(directory).status().unwrap().success());
     let program = directory.join("main");
     sees(Launch::command(&[program.to_str().unwrap()]), 3, "kept").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_idle_app_outlives_a_kill_of_its_sidecar() {
-    let directory = tempfile::tempdir().unwrap();
-    let launch = launch("node", NODE, directory.path());
-    let mut service = launch.with_options(&["--no-project"]).start().await;
-    service.client().call(&call(1), 2).await;
-    let record = service.replica_directory(2).join("ledger/app-idle");
-    let is_idle = async || {
-        (std::fs::read(&record)
-            .ok()?
-            .starts_with(&1_u64.to_be_bytes()))
-        .then_some(())
-    };
-    within(Duration::from_mins(1), "the app is idle", is_idle).await;
-    let app = service.pid(2, Part::App);
-    let killed = service.pid(2, Part::Sidecar);
-    service.kill(2, Part::Sidecar);
-    let successor = async || {
-        service
-            .pid(2, Part::Sidecar)
-            .filter(|it| Some(*it) != killed)
-    };
-    within(Duration::from_mins(1), "the sidecar is back", successor).await;
-    service.ready(2).await;
-    // The quorum now needs its response.
-    service.pause(3);
-    let response = service.client_without(3).call(&call(2), 2).await;
-    assert_eq!(response.json(), json!(["close", 2]));
-    assert_eq!(service.pid(2, Part::App), app);
-    service.resume(3);
-    service.stop().await;
 }

@@ -22,6 +22,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use byzantine_harness::Call;
+use byzantine_harness::eventually::until;
 use byzantine_scripted::{Launch, Process, Reply, Request, Service};
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
@@ -188,5 +189,22 @@ impl Counter {
         self.service.pause(2);
         assert_eq!(self.read("/").await, (200, count.to_string()));
         self.service.resume(2);
+    }
+
+    pub(crate) async fn all_ready(&self) {
+        for replica in self.service.replicas() {
+            self.service.ready(replica).await;
+        }
+    }
+
+    /// A member votes only if it knows the releases of all others.
+    pub(crate) async fn all_connected(&self) {
+        for replica in self.service.replicas() {
+            let linked = async || {
+                let peers = self.service.status(replica).await?.peers;
+                Some(peers.iter().filter(|peer| peer.connected).count())
+            };
+            until("all are connected", linked, |count| *count == Some(3)).await;
+        }
     }
 }

@@ -2,6 +2,10 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod counter;
+mod damage;
+mod health_checks;
+mod kept_app;
 mod lifecycle;
+mod nondeterminism;
 mod random;
 mod replays;

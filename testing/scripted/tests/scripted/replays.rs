@@ -1,6 +1,9 @@
 //! Requests that break the app on every replica at once. None of them blocks replays for ever, and
 //! no replay goes on without an acknowledged write.
 
+mod lagging;
+mod voiding;
+
 use std::fs;
 use std::time::Duration;
 

@@ -20,28 +20,6 @@ const FAR: u64 = 3 * WINDOW;
 /// What a replica has fetched when it is killed.
 const WRITES: u64 = 8;
 
-const RESTARTED: &str = "a void request blocks the app";
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_app_that_hangs_on_a_write_is_restarted_once_the_others_have_voided_it() {
-    let check = async |kind, later_writes| {
-        let mut counter = Counter::start(kind).await;
-        counter.all_connected().await;
-        let stuck = counter.hang_on_heavy_requests();
-        assert_eq!(counter.write("/heavy").await, 502);
-        for _ in 0..later_writes {
-            assert_eq!(counter.write("/add").await, 200);
-        }
-        // No request is sent meanwhile, so an idle replica must notice it too.
-        let log = async || counter.log(LAGGARD);
-        until("it is restarted", log, |it| it.contains(RESTARTED)).await;
-        counter.has(later_writes).await;
-        assert_eq!(fs::read_to_string(stuck).unwrap(), "blocked\n");
-    };
-    tokio::join!(check("Memory", 0), check("Durable", 0));
-    tokio::join!(check("Memory", 2), check("Directory", 2));
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_without_a_ledger_gets_past_void_writes_that_hang_its_app() {
     let check = async |kind| {
@@ -145,21 +123,6 @@ async fn a_write_that_is_only_slow_keeps_it_unready_and_restarts_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sidecar_that_is_killed_while_its_app_is_behind_loses_no_write() {
-    let check = async |kind| {
-        let (mut counter, lock) = Counter::with_an_app_behind(kind).await;
-        let sidecar = async || counter.service.pid(LAGGARD, Part::Sidecar);
-        let first = sidecar().await;
-        counter.service.kill(LAGGARD, Part::Sidecar);
-        until("it is back", sidecar, |it| it.is_some() && *it != first).await;
-        assert_eq!(counter.write("/add").await, 200);
-        fs::remove_file(lock).unwrap();
-        counter.has(WRITES + 1).await;
-    };
-    tokio::join!(check("Memory"), check("Durable"), check("Directory"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn killing_all_replicas_while_an_app_is_behind_loses_no_write() {
     let check = async |kind| {
         let (mut counter, lock) = Counter::with_an_app_behind(kind).await;
@@ -206,18 +169,11 @@ impl Counter {
         }
     }
 
-    fn log(&self, replica: u8) -> String {
-        let directory = self.service.replica_directory(replica);
-        fs::read_to_string(directory.join("sidecar.log")).unwrap()
-    }
-
-    /// `/heavy` blocks the app of one replica, and ends the others. Returns the file that counts
-    /// how often it has blocked.
-    fn hang_on_heavy_requests(&self) -> PathBuf {
+    /// `/heavy` blocks the app of one replica, and ends the others.
+    fn hang_on_heavy_requests(&self) {
         let stuck = self.faults.path().join(format!("stuck-{LAGGARD}"));
         for file in [&stuck, &self.faults.path().join("scarce")] {
             fs::write(file, "").unwrap();
         }
-        stuck
     }
 }
