@@ -31,6 +31,8 @@ const STEPS: &[Step] = &[
         schedules::"),
     step("faults", 90, "BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults:: crashes:: \
         --include-ignored"),
+    step("scripted-faults", 90, "BYZANTINE_PAYMENTS=10000 cargo test --workspace --test scripted \
+        -- faults:: crashes:: --test-threads 1"),
     step("differential", 60, "BYZANTINE_FULL=1 cargo xtask acceptance differential::"),
     step("packages", 60, "cargo package --locked --allow-dirty --workspace {shipped}"),
     step("crowd", 40, "BYZANTINE_SECONDS=${BYZANTINE_FLOOD_SECONDS:-180} cargo xtask abuse crowd"),

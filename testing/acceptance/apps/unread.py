@@ -1,8 +1,7 @@
 """A counter whose server does not read a request's body before it responds.
 
-Every request adds 1. One that can remove a file from the directory that the argument names, or
-finds the file `all` there, gets a part of its response and then a reset. `/unframed` has no
-length, `/drop` gets no response, and `/later` adds the bytes that it reads afterwards.
+Every request adds 1. One that can remove a file from the directory that the argument names gets a
+part of its response and then a reset. `/later` adds the bytes that it reads afterwards.
 """
 
 import os
@@ -15,8 +14,6 @@ CUTS = Path(sys.argv[1])
 
 
 def is_cut() -> bool:
-    if (CUTS / "all").exists():
-        return True
     for path in CUTS.iterdir():
         try:
             path.unlink()
@@ -39,10 +36,7 @@ def serve(connection: socket.socket, total: int) -> int:
         # Closing resets a connection only if some of the body has arrived.
         connection.recv(1, socket.MSG_PEEK)
     total += 1
-    if target == b"/drop":
-        return total
-    framing = "" if target == b"/unframed" else "content-length: 10\r\n"
-    response = f"HTTP/1.1 200 OK\r\nconnection: close\r\n{framing}\r\n{total:10}".encode()
+    response = b"HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: 10\r\n\r\n%10d" % total
     if length and is_cut():
         connection.sendall(response[:-5])
         return total

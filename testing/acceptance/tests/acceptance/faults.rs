@@ -1,7 +1,7 @@
 //! One replica of four is faulty, as the first primary or as a backup, while payments go through
 //! all gateways: every payment is made exactly once, and nobody but the faulty one is blamed.
 //!
-//! The short form has each fault in one of the two roles. The full measure:
+//! The short form has each fault in one role, and `testing/scripted` has most in the other. The full measure:
 //! `BYZANTINE_PAYMENTS=10000 cargo xtask acceptance faults --include-ignored`.
 
 use std::sync::Arc;
@@ -38,12 +38,6 @@ async fn a_primary_that_is_mute() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow; `cargo xtask nightly` runs it"]
-async fn a_backup_that_is_mute() {
-    survive(Fault::Mute, BACKUP).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_primary_that_is_slow() {
     survive(Fault::Slow, PRIMARY).await;
 }
@@ -60,26 +54,8 @@ async fn a_primary_that_equivocates() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow; `cargo xtask nightly` runs it"]
-async fn a_backup_that_equivocates() {
-    survive(Fault::Equivocate, BACKUP).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow; `cargo xtask nightly` runs it"]
-async fn a_primary_whose_app_answers_wrongly() {
-    survive(Fault::WrongAnswer, PRIMARY).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_backup_whose_app_answers_wrongly() {
     survive(Fault::WrongAnswer, BACKUP).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow; `cargo xtask nightly` runs it"]
-async fn a_primary_that_lies_to_clients() {
-    survive(Fault::LyingGateway, PRIMARY).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -90,12 +66,6 @@ async fn a_backup_that_lies_to_clients() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_primary_that_corrupts_votes() {
     survive(Fault::CorruptVotes, PRIMARY).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow; `cargo xtask nightly` runs it"]
-async fn a_backup_that_corrupts_votes() {
-    survive(Fault::CorruptVotes, BACKUP).await;
 }
 
 async fn survive(fault: Fault, liar: u8) {

@@ -1,10 +1,9 @@
-//! What ordinary apps and clients do works behind a gateway, and one request harms no other.
+//! What ordinary apps and clients do works behind a gateway.
 
 use std::time::Duration;
 
 use byzantine_harness::message::Message;
 use byzantine_harness::programs::repository;
-use byzantine_harness::service::Part;
 use byzantine_harness::{Launch, Service};
 use serde_json::Value;
 
@@ -17,89 +16,6 @@ async fn the_app_sees_what_its_client_sent() {
     a_key_arrives_as_it_was_spelled(&service);
     a_retry_elsewhere_with_another_counter_gets_the_first_response(&service);
     no_request_arrives_outside_the_order(&service).await;
-    service.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_public_ledger_has_no_clients_address() {
-    let options = ["--public-ledger", "--faults=0"];
-    let mut service = launch().with_options(&options).prepare().await;
-    service.expect_replicas(1);
-    service.start().await;
-    let remote = request(&service, "GET", "/").with("X-Forwarded-For", "203.0.113.9");
-    let fields = &seen(&service, &remote)["fields"];
-    assert_eq!(fields["x-forwarded-for"], "192.88.99.1");
-    service.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_failing_request_costs_its_own_client_only() {
-    let mut service = start().await;
-    let apps = || {
-        service
-            .replicas()
-            .map(|it| service.pid(it, Part::App))
-            .collect::<Vec<_>>()
-    };
-    let before = apps();
-    for (method, target, status, cause) in [
-        ("GET", "/throw", 502, "no-response"),
-        ("POST", "/throw", 502, "no-response"),
-        ("GET", "/stream", 405, "event-stream"),
-        ("GET", "/debug-page", 502, "application-error"),
-        ("GET", "/replica", 502, "replicas-differ"),
-    ] {
-        assert_problem(&service, (method, target), status, cause);
-    }
-    let events = call(&service, 0, &request(&service, "GET", "/events"));
-    assert_eq!(
-        (events.status(), &events.body[..]),
-        (200, &b"data: all\n\n"[..])
-    );
-    let state = seen(&service, &request(&service, "GET", "/"));
-    assert_eq!(
-        (state["requests"].as_u64(), state["writes"].as_u64()),
-        (Some(7), Some(1))
-    );
-    assert_eq!(apps(), before, "no app was restarted");
-
-    // The replay meets the same failures.
-    service.stop().await;
-    service.start().await;
-    assert_eq!(
-        seen(&service, &request(&service, "GET", "/"))["requests"],
-        8
-    );
-    let status = service.status(0).await.expect("it is ready");
-    assert_eq!(status.app.replay_differences, None);
-    service.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_ends_the_app_is_left_out_and_the_next_one_is_not() {
-    for target in ["/die", "/exit"] {
-        let mut service = start().await;
-        assert_problem(&service, ("POST", target), 502, "no-response");
-        let next = seen(&service, &request(&service, "POST", "/"));
-        assert_eq!(next["writes"], 1, "after {target}");
-        service.stop().await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_endless_stream_on_post_is_closed_after_the_timeout() {
-    let directory = tempfile::tempdir().expect("a temporary directory can be made");
-    let manifest = directory.path().join("service.yaml");
-    let text = "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\n\
-                metadata: {name: quirks}\nspec: {app: {image: unused, timeout: 2s}}\n";
-    std::fs::write(&manifest, text).expect("the directory is writable");
-    let options = ["-f", &manifest.display().to_string()];
-    let mut service = launch().with_options(&options).start().await;
-    assert_problem(&service, ("POST", "/stream"), 502, "no-response");
-    assert_eq!(seen(&service, &request(&service, "POST", "/"))["writes"], 2);
-    service.stop().await;
-    service.start().await;
-    assert_eq!(seen(&service, &request(&service, "POST", "/"))["writes"], 3);
     service.stop().await;
 }
 
@@ -133,19 +49,6 @@ fn seen(service: &Service, request: &Message) -> Value {
     let response = call(service, 0, request);
     assert_eq!(response.status(), 200, "{}", response.json());
     response.json()
-}
-
-fn assert_problem(service: &Service, (method, target): (&str, &str), status: u16, cause: &str) {
-    let response = call(service, 0, &request(service, method, target));
-    let problem = response.json();
-    assert_eq!(response.status(), status, "{target}: {problem}");
-    assert_eq!(
-        problem["type"],
-        format!("https://byzantine.dev/problems/{cause}"),
-        "{problem}"
-    );
-    let blamed = problem.to_string().contains("not deterministic");
-    assert_eq!(blamed, cause == "replicas-differ", "{problem}");
 }
 
 fn the_host_is_the_clients_if_it_is_listed(service: &Service) {

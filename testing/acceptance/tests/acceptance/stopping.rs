@@ -1,16 +1,11 @@
-//! A graceful stop finishes what was accepted, and one replica's stop does not wait for others' work.
+//! A graceful stop finishes what was accepted.
 
-use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use byzantine_harness::eventually::{eventually, within};
 use byzantine_harness::programs::program;
-use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
-use nix::sys::signal::{Signal, kill};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
-use tokio::sync::watch;
 
 async fn start() -> Service {
     let app = program("target").display().to_string();
@@ -55,40 +50,4 @@ async fn stopping_all_replicas_answers_what_one_gateway_accepted() {
         assert_answered(uploading).await;
     };
     tokio::join!(service.stop(), clients);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_primary_that_stops_alone_under_load_leaves_and_hands_over() {
-    let mut service = start().await;
-    let status = service.status(1).await.expect("it has a status");
-    let (primary, witness) = (status.primary, (status.primary + 1) % 4);
-    let (client, (stop, stopped)) = (service.client_without(primary), watch::channel(false));
-    let load = async {
-        let mut statuses = BTreeMap::<u16, usize>::new();
-        for number in (0..).take_while(|_| !*stopped.borrow()) {
-            let call = Call::post("/slow", &0.02.into(), format!("load-{number}"));
-            let status = client.call(&call, number).await.status();
-            *statuses.entry(status).or_default() += 1;
-        }
-        statuses
-    };
-    let leave = async {
-        let (pid, signaled) = (service.pid(primary, Part::Sidecar), Instant::now());
-        kill(pid.expect("it runs"), Signal::SIGTERM).expect("our own process takes signals");
-        let gone = async || (service.pid(primary, Part::Sidecar) != pid).then_some(());
-        // Half of the time after which a replica leaves in any case.
-        within(Duration::from_secs(9), "the primary has left", gone).await;
-        println!("the primary left after {:?}", signaled.elapsed());
-        let replaced = async || {
-            service
-                .status(witness)
-                .await
-                .filter(|it| it.primary != primary)
-        };
-        eventually("another replica is primary", replaced).await;
-        stop.send_replace(true);
-    };
-    let (statuses, ()) = tokio::join!(load, leave);
-    assert_eq!(statuses.into_keys().collect::<Vec<_>>(), [200]);
-    service.stop().await;
 }

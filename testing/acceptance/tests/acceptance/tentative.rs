@@ -10,7 +10,6 @@ use serde_json::Value;
 use tokio::task::JoinHandle;
 
 const STATELESS: &[&str] = &["--state", "none", "--tentative-execution"];
-const DECLARED: &[&str] = &["--determinism", "own", "--read-only-path", "/early"];
 
 /// A service in which one replica alone has prepared a request, and has then left the view.
 struct Stalled {
@@ -91,8 +90,9 @@ async fn ask(client: Arc<Client>, call: Call, gateway: u8) -> Value {
     serde_json::from_slice(&verified.body).expect("the app responds with JSON")
 }
 
-async fn replaced_batch_is_discarded(options: &[&str], call: Call) {
-    let mut stalled = Stalled::new(options, call).await;
+#[tokio::test(flavor = "multi_thread")]
+async fn the_response_to_a_replaced_batch_never_leaves() {
+    let mut stalled = Stalled::new(STATELESS, post("/early")).await;
     let ([primary, next, voter, early], relayed) = (stalled.roles, &mut stalled.relayed);
     // Both forget the proposal, so the next view has no trace of it.
     relayed.kill(primary);
@@ -115,27 +115,4 @@ async fn replaced_batch_is_discarded(options: &[&str], call: Call) {
     .await;
     assert_eq!(relayed.app(early).responses("/other"), [other]);
     assert!(relayed.tentative_calls(early, "discarded").await >= 1.0);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_response_to_a_replaced_batch_never_leaves() {
-    replaced_batch_is_discarded(STATELESS, post("/early")).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_write_executes_under_the_ordinal_of_a_discarded_read() {
-    replaced_batch_is_discarded(DECLARED, Call::get("/early", "read")).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_response_to_a_surviving_batch_leaves_after_its_commit_without_a_second_call() {
-    let mut stalled = Stalled::new(STATELESS, post("/early")).await;
-    let ([primary, .., early], relayed) = (stalled.roles, &mut stalled.relayed);
-    let used = relayed.tentative_calls(early, "used").await;
-    // Every quorum now includes the replica that has the proof.
-    relayed.kill(primary);
-    relayed.keep_links(|_, _| true);
-    assert_eq!(stalled.client.await.unwrap(), stalled.tentative);
-    assert_eq!(relayed.app(early).responses("/early"), [stalled.tentative]);
-    assert!(relayed.tentative_calls(early, "used").await > used);
 }

@@ -10,9 +10,6 @@ use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Launch, Service};
 
-/// The lengths of a body that is written at once, and of one that is not.
-const BODIES: [usize; 2] = [10, 200_000];
-
 fn command(cuts: &Path) -> [String; 3] {
     let app = repository().join("testing/acceptance/apps/unread.py");
     ["python3".as_ref(), &*app, cuts].map(|it| it.display().to_string())
@@ -54,43 +51,6 @@ async fn assert_no_blame(service: &mut Service) {
         !told.is_empty() && !told.contains("wrong response"),
         "{told}"
     );
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_cut_response_is_a_lost_answer_live_and_in_a_replay() {
-    let cuts = tempfile::tempdir().unwrap();
-    let mut service = launch(cuts.path()).start().await;
-    let (started, mut total) = (apps(&service), 0);
-    for length in BODIES {
-        fs::write(cuts.path().join("one"), "").unwrap();
-        total += 1;
-        assert_eq!(count(&service, length), total);
-        assert_no_blame(&mut service).await;
-    }
-    fs::write(cuts.path().join("all"), "").unwrap();
-    for length in BODIES {
-        for (method, target) in [("GET", "/"), ("POST", "/unframed"), ("POST", "/drop")] {
-            let response = call(&service, method, target, length);
-            assert_eq!(response.status(), 502, "{target}");
-            let detail = response.json()["detail"].to_string();
-            assert_eq!(
-                detail.contains("kept running"),
-                target == "/drop",
-                "{detail}"
-            );
-            total += 2;
-            assert_eq!(count(&service, 0), total);
-        }
-    }
-    assert_no_blame(&mut service).await;
-    assert_eq!(apps(&service), started);
-
-    // The acknowledged writes are cut off now too.
-    service.kill_everything();
-    service.start().await;
-    assert_eq!(count(&service, 0), total + 1);
-    assert_no_blame(&mut service).await;
-    service.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

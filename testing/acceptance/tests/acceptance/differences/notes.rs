@@ -22,22 +22,13 @@ pub(super) struct Notes {
     acknowledged: Mutex<Vec<Value>>,
 }
 
-pub(super) fn memory() -> Value {
-    json!({"app": {"state": {"type": "Memory"}}})
-}
-
 pub(super) fn directory() -> Value {
     json!({"app": {"state": {"type": "Directory", "path": "/data"}}})
 }
 
-pub(super) fn crash_safe() -> Value {
+pub(super) fn with_readers() -> Value {
     let mut spec = directory();
     spec["app"]["state"]["crashSafe"] = json!(true);
-    spec
-}
-
-pub(super) fn with_readers() -> Value {
-    let mut spec = crash_safe();
     spec["app"]["readers"] = json!(1);
     spec
 }
@@ -61,7 +52,6 @@ impl Notes {
         machine: Option<&Machine>,
         version: u32,
     ) -> Self {
-        let tolerated = spec["faultTolerance"].as_u64().unwrap_or(1);
         spec["app"]["image"] = json!("notes");
         spec["app"]["command"] = json!(["python3"]);
         // A replica that a busy machine delays still counts.
@@ -84,9 +74,7 @@ impl Notes {
         if let Some(machine) = machine {
             launch = launch.on(machine);
         }
-        let mut service = launch.clone().prepare().await;
-        service.expect_replicas(u8::try_from(3 * tolerated + 1).unwrap());
-        service.start().await;
+        let service = launch.clone().start().await;
         let gateways = [0, 2, 3].map(|it| service.gateway(it)).to_vec();
         Self {
             client: Client::new(gateways, service.policy()).following(),
@@ -135,28 +123,13 @@ impl Notes {
     pub(super) async fn post(&self, path: &str) -> Option<Value> {
         let key = new_key();
         let body = self.send(&Call::post(path, &json!(key), &key)).await?;
-        if !path.starts_with("/store/") && !path.starts_with("/hide/") {
-            self.acknowledged.lock().unwrap().push(json!(key));
-        }
+        self.acknowledged.lock().unwrap().push(json!(key));
         Some(body)
     }
 
     /// Adds a note, which must succeed.
     pub(super) async fn write(&self) {
         assert!(self.post("/note").await.is_some(), "a note got a 502");
-    }
-
-    /// Tries once to add a note through this replica's gateway.
-    pub(super) async fn write_at(&self, replica: u8) -> Option<()> {
-        let key = new_key();
-        let (client, call) = (
-            self.service.client(),
-            Call::post("/note", &json!(key), &key),
-        );
-        let response = client.once(&call, replica.into()).await.ok()?;
-        assert_eq!(response.leaf.status, 200);
-        self.acknowledged.lock().unwrap().push(json!(key));
-        Some(())
     }
 
     /// The side that is certified.
@@ -177,7 +150,7 @@ impl Notes {
         assert!(is_right, "{method} {sides}: {shown:?}");
     }
 
-    pub(super) fn side_of_quorum(&self, sides: &str) -> Option<char> {
+    fn side_of_quorum(&self, sides: &str) -> Option<char> {
         let quorum = self.service.replicas().len() * 2 / 3 + 1;
         let has_quorum = |side: &char| sides.matches(*side).count() >= quorum;
         sides.chars().find(has_quorum)
@@ -221,7 +194,7 @@ impl Notes {
         self.service.replicas().map(|it| self.file(it)).collect()
     }
 
-    pub(super) fn files_if_equal(&self) -> Option<Value> {
+    fn files_if_equal(&self) -> Option<Value> {
         let mut files = self.files();
         files.dedup();
         files.pop().filter(|it| files.is_empty() && !it.is_null())
