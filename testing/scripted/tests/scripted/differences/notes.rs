@@ -24,8 +24,9 @@ use std::time::Duration;
 
 use byzantine_harness::eventually::until;
 use byzantine_harness::{Call, Client};
+use byzantine_recovery::Order;
 use byzantine_scripted::{Launch, Process, Reply, Request, Service};
-use byzantine_store::point_orders::SnapshotRequest;
+use byzantine_store::orders::Orders;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -242,5 +243,5 @@ impl Notes {
 /// What `byz snapshot` does at one replica.
 fn order_snapshot(service: &Service, replica: u8, covering: u64) {
     let data = service.replica_directory(replica).join("ledger");
-    SnapshotRequest::of(&data).make(covering).unwrap();
+    Orders::of(&data).give(Order::Snapshot(covering)).unwrap();
 }
