@@ -1,4 +1,4 @@
-# Runs .ci/run for every change. The nightly and release workflows call it too.
+# Runs all shares of .ci/run for every change. The nightly and release workflows call it too.
 name: CI
 
 on:
@@ -25,7 +25,45 @@ defaults:
     shell: bash
 
 jobs:
+  # Builds the programs and the tests once for all shares.
+  build:
+    if: ${{ !inputs.nightly-step && !inputs.full }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - name: Date the sources back, so that Cargo accepts the cached build of this commit
+        run: find . -exec touch --no-dereference --date=2020-01-01 {} +
+      - uses: actions/cache@v5
+        with:
+          # Never fall back to another commit: with these dates, Cargo would miss the changes.
+          key: build-${{ github.sha }}
+          path: |
+            ~/.cargo/registry
+            target
+      - uses: ./.github/actions/runtimes
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - name: Free disk space
+        run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
+      - name: Build
+        env:
+          BYZANTINE_SUDO: "1"
+        run: .ci/run programs
+
+  # One job for each share, or a single one for the full tier or a nightly step. Without the cached
+  # build, a job builds for itself, so a failed build fails these jobs too.
   run:
+    needs: build
+    if: ${{ !cancelled() }}
+    strategy:
+      fail-fast: false
+      matrix:
+        share: ${{ fromJSON((inputs.nightly-step || inputs.full) && '["none"]' || '["0", "1", "2", "3", "4", "5", "6", "7", "8", "9"]') }}
     runs-on: ubuntu-24.04
     timeout-minutes: ${{ (inputs.nightly-step || inputs.full) && 360 || 90 }}
     env:
@@ -33,6 +71,7 @@ jobs:
       # The default fills more disk than a runner has.
       BYZANTINE_FLOOD_SECONDS: "30"
       FULL: ${{ inputs.full && '--full' || '' }}
+      SHARE: ${{ matrix.share != 'none' && matrix.share || '' }}
     steps:
       - uses: actions/checkout@v7
         with:
@@ -46,6 +85,16 @@ jobs:
           init-shell: none
       - name: Free disk space
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
+      - name: Date the sources back, so that Cargo accepts the cached build of this commit
+        if: ${{ matrix.share != 'none' }}
+        run: find . -exec touch --no-dereference --date=2020-01-01 {} +
+      - uses: actions/cache/restore@v5
+        if: ${{ matrix.share != 'none' }}
+        with:
+          key: build-${{ github.sha }}
+          path: |
+            ~/.cargo/registry
+            target
       - name: Allow unprivileged user namespaces
         run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
       - name: Start kind, with a route to its pods for Prometheus
@@ -63,14 +112,14 @@ jobs:
       - name: Run the checks
         env:
           BYZANTINE_SUDO: "1"
-        run: .ci/run ${STEP:+nightly "$STEP"} ${FULL:+"$FULL"}
+        run: .ci/run ${STEP:+nightly "$STEP"} ${FULL:+"$FULL"} ${SHARE:+--share "$SHARE"}
       - uses: actions/upload-artifact@v7
         if: ${{ !cancelled() }}
         with:
-          name: logs-${{ inputs.nightly-step || 'ci' }}
+          name: logs-${{ inputs.nightly-step || (inputs.full && 'full') || matrix.share }}
           path: target/logs
 
-  # The steps that depend on the processor. Those of the first job only emulate arm64.
+  # The steps that depend on the processor. The full tier only emulates arm64.
   arm64:
     if: ${{ !inputs.nightly-step }}
     runs-on: ubuntu-24.04-arm

@@ -106,9 +106,9 @@ const STEPS: &[Step] = &[
         cargo clippy --locked --workspace --test acceptance --test abuse --test e2e \
         --test fixtures --test mixed --test releases -- --deny warnings").lane(Idle).after(BUILT),
     step("windows", 50, "CARGO_TARGET_DIR={target}/lints cargo clippy --locked --package byz \
-        --target x86_64-pc-windows-gnu -- --deny warnings").lane(Idle).after(BUILT),
+        --target x86_64-pc-windows-gnu -- --deny warnings").only_in_full().lane(Idle).after(BUILT),
     step("arm64-compile", 50, "CARGO_TARGET_DIR={target}/lints cargo xtask arm64 compile")
-        .lane(Idle).after(BUILT),
+        .only_in_full().lane(Idle).after(BUILT),
     step("simulations", 60, "{target}/release/sim ci --schedules 1500 --jobs 2 --minutes 50 \
         --from {seed}").short("{target}/release/sim replay && {target}/release/sim swarm \
         --schedules 100 --jobs 2 --from {seed}").lane(Idle).needs(&["optimized"]),
