@@ -28,7 +28,7 @@ const PROGRAMS: &str = "BYZANTINE_PROGRAMS=\"$(realpath {target}/programs)\"";
 const SHIPPED: &str = "--exclude byzantine-acceptance --exclude byzantine-chart \
      --exclude byzantine-benchmarks --exclude byzantine-demos --exclude byzantine-harness \
      --exclude 'byzantine-e2e*' --exclude byzantine-fuzzing --exclude byzantine-models \
-     --exclude byzantine-simulator --exclude byzantine-test-support \
+     --exclude byzantine-scripted --exclude byzantine-simulator --exclude byzantine-test-support \
      --exclude index --exclude bank --exclude wallet --exclude xtask";
 
 /// Runs or lists the steps that `arguments` name, or all steps.
