@@ -8,7 +8,6 @@ use crate::Done;
 use crate::command::{files, read, unless_any};
 
 const PROTOCOL: &str = "docs/protocol.md";
-const PAGES: &str = "docs/protocol.md docs/internals/app-switch.md";
 const SOURCES: &str = "crates/base/src/*.rs crates/config/src/*.rs crates/consensus/src/*.rs \
      crates/executor/src/*.rs crates/gateway/src/*.rs crates/maintenance/src/*.rs \
      crates/peers/src/*.rs crates/proof/src/*.rs crates/recovery/src/*.rs crates/relay/src/*.rs \
@@ -16,7 +15,7 @@ const SOURCES: &str = "crates/base/src/*.rs crates/config/src/*.rs crates/consen
 
 /// Prints each rule with its functions.
 pub(crate) fn run() -> Done {
-    let (protocol, functions) = (pages()?, functions()?);
+    let (protocol, functions) = (read(PROTOCOL)?, functions()?);
     for (number, title) in rules(&protocol) {
         println!("{number:>2}. {title}");
         for function in functions.get(&number).into_iter().flatten() {
@@ -29,7 +28,7 @@ pub(crate) fn run() -> Done {
 /// Each rule has a function, and each rule that a function names exists.
 pub(crate) fn check() -> Done {
     let (mut functions, mut wrong) = (functions()?, Vec::new());
-    for (number, title) in rules(&pages()?) {
+    for (number, title) in rules(&read(PROTOCOL)?) {
         if functions.remove(&number).is_none() {
             wrong.push(format!("no function names rule {number} ({title})"));
         }
@@ -38,10 +37,6 @@ pub(crate) fn check() -> Done {
         wrong.push(format!("there is no rule {number}: {}", naming.join(", ")));
     }
     unless_any(&format!("{PROTOCOL} and the code differ"), &wrong)
-}
-
-fn pages() -> Result<String, String> {
-    files(PAGES)?.iter().map(|page| read(page)).collect()
 }
 
 /// A rule begins with `7. **Its title.**`.

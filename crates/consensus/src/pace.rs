@@ -3,6 +3,15 @@
 //!
 //! The yardsticks are what the primary cannot stretch: earlier views, and how long agreement takes
 //! among the others.
+//!
+//! - A backup measures only requests that it gave to the primary itself, or a faulty gateway could
+//!   have each primary replaced by withholding requests. An idle backup forwards the newest one,
+//!   because a slow primary is about to propose the oldest.
+//! - Requests with large bodies are not measured, nor is time spent waiting for the window or the
+//!   app.
+//! - The baseline includes the time from PREPARE to commit, which is two message delays between the
+//!   same machines. Without it, a round trip above 50 ms would replace the first primary, and any
+//!   slowdown of the network the current one.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

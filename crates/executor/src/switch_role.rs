@@ -2,7 +2,7 @@
 //!
 //! [`Roles`] derives that part from the configurations. The executor does the work and reports an
 //! [`Attempt`], and the [`Arbiter`] turns it into an approval and a status. The arbiter is a task of
-//! its own, so that a pause ends even if the app hangs. `docs/internals/app-switch.md` has the rules.
+//! its own, so that a pause ends even if the app hangs. `docs/protocol.md` has the rules.
 
 mod arbiter;
 mod failure;

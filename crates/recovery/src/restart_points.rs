@@ -1,5 +1,22 @@
 //! Finds the next restart point of any kind: one that the members request, or one that
 //! [`RestartSchedule`] places by the number of calls.
+//!
+//! The executor learns the order from the batches that it runs, and otherwise from the ledger. An
+//! idle point has the time of the call before it, because the next one may not exist yet.
+//!
+//! The rule is not in the log, so these checks keep replicas from differing in it unnoticed:
+//!
+//! | Check | Covers |
+//! |---|---|
+//! | The default of `restartAtMost` is the file `restart-at-most` beside the secret. Only the creation of a service writes it, and each new replica pins it beside its keys. | Existing services, replacements, backups, and remote members, who copy the whole Secret |
+//! | It is written only from behavior version 3 on, and `restartAtMost` is an unknown setting to earlier sidecars | Earlier releases, which refuse to start |
+//! | The part `state` of the fingerprint covers the rule that counts | Remote members |
+//! | A sidecar refuses another rule than its app version has run with | An edited configuration |
+//! | A replica warns in its status if f+1 peers have a snapshot between its own last two points | Everything else, after the first point |
+//!
+//! The log does not record skipped points either: each replica does, and a new one learns them from
+//! the others. In the replay of a point behind which a write was acknowledged, an app that has
+//! stopped cleanly before is tried without a limit, since a skip would change the history.
 
 use std::ops::Range;
 

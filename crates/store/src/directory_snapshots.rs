@@ -1,9 +1,38 @@
 //! Snapshots of the directories of a `Directory` app.
 //!
 //! A snapshot is a [`Listing`] of the changes to each root's base, and the content of the listed
-//! files. `docs/internals/directory-snapshots.md` describes the format and the rules.
+//! files. `docs/internals/directory-snapshots.md` specifies the format.
 //!
 //! All methods block. `capture` and `restore` may be called only while no app process runs.
+//!
+//! # Storage
+//!
+//! The store is `directory-snapshots/` in the sidecar's data directory.
+//!
+//! | Path | Contents | Durability |
+//! |---|---|---|
+//! | `chunks/DIGEST` | One chunk, shared by all files and snapshots that contain it | Synced before it gets its name; checked on every read |
+//! | `records/DIGEST` | A summary, and whether it is certified, vouched for or unclean | Written atomically, after all its chunks |
+//! | `restart-rule` | `restartEvery` and `restartAtMost`; absent under the exact rule | Written atomically, before the first call |
+//! | `reader-paths` | The fingerprint of the paths of readers; absent without them | Written atomically, before the first call |
+//! | `last-shutdown` | Whether the last stop that was not repeated was clean | Written atomically |
+//! | `skipped-points` | The restart points at which the app was not restarted, as up to 64 runs | Written atomically, before the next call |
+//! | `gave-up` | The restart point that this replica wants to skip | Written atomically, before it says so |
+//! | `kept` | The summary of the kept files, and their range of writes | Written atomically, after all their chunks |
+//! | `kept-ending` | Whether the app of that copy stopped in order, for a handover, or during a read | Written atomically, after `kept` |
+//! | `restored-bases` | What the bases held at the last restore. Kept files are the changes to those, even if a base was edited since. | Written atomically, before a restore |
+//! | `promised` | The copies whose adoption this replica has signed | Written atomically, before the signature is sent |
+//! | `root-hashes`, `base-hashes` | The chunk digests of each file, by device, inode, size, modification time and status change time | Checksummed; ignored after a reboot |
+//!
+//! A capture inspects every entry, reads only changed files, and writes only new chunks. On tmpfs
+//! it reads every file, because a write through a memory map may change no time. Memory grows with
+//! the number of entries, not with the size of a file. The store needs as much disk space as the
+//! app's changes, plus the chunks in which the kept snapshots differ. Unused chunks are removed
+//! after the app has restarted.
+//!
+//! A restore works in place and rewrites only the files that differ. It is not atomic: after a
+//! crash it runs again before the app starts. A snapshot with a corrupt chunk is skipped until a
+//! replay or a transfer has supplied that chunk.
 
 mod anchored_path;
 mod apply;

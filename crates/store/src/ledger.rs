@@ -5,6 +5,15 @@
 //! The file names its origin and replica, and nothing foreign or damaged is opened. Bodies that
 //! nobody needs any more are dropped, and their pages used again. Entries and tree stay, unless the
 //! ledger is bounded: then it begins above a horizon, and keeps only hashes of what lies below.
+//!
+//! A ledger that indexes keys in groups has the format `byzantine-ledger/8`. A sidecar converts
+//! format 7 at its start, in one small transaction, except in a service of behavior version 1,
+//! which can thus return to an earlier release. The transaction that first gives a ledger a horizon
+//! sets `byzantine-ledger/9`, so a service that keeps its history never has that format.
+//!
+//! Old hashes stay in the ledger's file, 127 to a page, so that pruning is one transaction and
+//! works on a full disk. They get an eighth of the volume: half for entries, an eighth for hashes
+//! and up to an eighth that must stay free leave a quarter for snapshots and partly filled pages.
 
 mod backup;
 mod bound;

@@ -3,6 +3,14 @@
 //! The record is updated around each write without a sync, so it is exact only until the machine
 //! restarts. Whether the files are those of a serving app at all is always durable. The versions of
 //! the app may share their directories, so they share one record.
+//! It is the file `serving-files`.
+//!
+//! `serving-stop` says that the app got SIGTERM after its last write, and whether it then exited
+//! cleanly. The sidecar, `byz run` or the app's guard writes it, whichever sees the end, and each
+//! write, start or restore voids it. When a replica stops, the app's files are synced and then the
+//! record. At a restart point neither is, so the record counts only until the machine restarts. An
+//! app that has got no write since its start from a clean snapshot has nothing to save, so any exit
+//! after SIGTERM is recorded as clean, without a warning.
 
 mod stop;
 

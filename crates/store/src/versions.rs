@@ -3,6 +3,17 @@
 //! The first version's files are in the data directory itself, and those of a later one in
 //! `versions/<label>`. A version's `handover` directory has the snapshots that it took for its
 //! successor. They are apart from the regular ones, on which pruning and restart points depend.
+//!
+//! | In the data directory | Contents |
+//! |---|---|
+//! | `paused-since` | When this replica first saw the latest pause |
+//! | `failed-in-pause` | The cause of this replica's latest failure in a pause |
+//! | `first-seal` | The settings of the versions without a seal, for audits |
+//! | `reader-paths` | The paths of readers in each version that this replica has run, for audits; a seal has only their fingerprint |
+//! | `command-result` | The output and the exit code of the last command. The command itself is beside the keys during its switch, as `proposed-command` or `approved-command`. |
+//! | `confirmed-conversion` | The label of the last confirmed conversion |
+//!
+//! During a pause, replicas exchange the snapshots in `handover` in place of the regular ones.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! What decides each step of a switch. `docs/internals/app-switch.md` has the numbered rules.
+//! What decides each step of a switch. `docs/protocol.md` has the numbered rules.
 //!
 //! | Step | Is taken when |
 //! |---|---|

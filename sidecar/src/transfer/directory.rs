@@ -2,6 +2,18 @@
 //!
 //! Each replica tells the others which snapshots it has. The messages are authenticated by their
 //! links and never forwarded, so they need no signatures. All methods block on the disk.
+//!
+//! A replica whose replay differs, or needs pruned bodies, fetches the newest certified snapshot:
+//! first the listing, then the chunks that it lacks, from all peers that have it. Chunks become
+//! durable in groups of 128, so a restarted transfer continues where it stopped. A peer keeps the
+//! snapshot until a minute after the last request for it.
+//!
+//! | Fault | Response |
+//! |---|---|
+//! | A chunk does not match its digest | The peer is not asked again during this transfer |
+//! | A peer does not respond within 5 seconds, or withdraws its offer | For 30 seconds it is asked only if the others have failed too, and later after those with fewer failures. |
+//! | A listing has an absolute path, `..`, a path below a link, a duplicate, a setuid bit or an unknown root | The snapshot is refused, however many replicas offer it |
+//! | No snapshot is certified | After 10 seconds, the replica accepts one for which f+1 peers vouch |
 
 mod comparison;
 mod fetch;

@@ -2,6 +2,21 @@
 //!
 //! Some look at each event as it happens, others at the end of a run. They see what leaves the
 //! replicas, what the apps did, and what clients were told.
+//!
+//! Each checker states its invariant. These invariants span several checkers, some of them in
+//! `world`:
+//!
+//! | Area | Invariant |
+//! |---|---|
+//! | Log | All ledgers are prefixes of one log, which the apps execute. Only its roots can get 2f+1 signers. Agreed time never decreases, nor runs far ahead of the clocks. |
+//! | `Directory` apps | A requested point follows an administrator's demand, or lies two minutes after the previous point of a crash-safe app. No correct member stores or runs files that are forged or lack an acknowledged write, unless the administrator has trusted a faulty member or accepted the loss. In the end all serve. |
+//! | Pages that differ | No two certified responses show different values of one store, unless the first is a read and a correct member that gave it has since got another value by replay, or any did in a replay that skipped that read. Catching up on calls that an earlier process ran counts as a replay, but only for the reads on which that member voted. No member vouches for a snapshot against a certified response. None votes with data that contradicts its own certified responses, and some correct member keeps files with each acknowledged write. A deterministic app is never repaired. Pruning leaves f+1 correct witnesses. While q correct members of a crash-safe app with equal files vote, the others do so again. |
+//! | The same, in calm runs | A response that q correct members give within the wait of rule 88 gets no 502. Unless an app crashes, at most n−q are rebuilt or halted; without faulty members, an opposed app also gets the files of f+1 vouchers that outnumber it. |
+//! | Configurations | Each has one successor, which f+1 correct members approved. It orders no request while paused, and cosigns nothing after its end. |
+//! | Recovery | A replica that could rebuild its app from its own disk still can. No response comes from a forged, outvoted or partly restored state. If the apps of 3f+1 correct replicas split, the responses of only one group are certified. A call is void only by the votes of q members. |
+//! | Horizon | No leaf outlasts the expiry of a horizon above it, and the log has passed that expiry. No replica judges a batch while it lacks a remembered leaf. An anchor gives the state of the whole log, and faulty peers cannot lead a replica through old ones. |
+//! | Journal | Synced records are read back, or corruption is reported. |
+//! | Responses | No response is lost, and tentative responses equal committed ones. There is no 502 where q+f apps agreed, or n−f before behavior version 8. From that version on, q members gave each certified response. |
 
 mod agreement;
 mod blame;

@@ -1,7 +1,38 @@
 //! One world: replicas, network, disks, clocks, clients and chance, in one thread and in virtual
 //! time. A run is a function of its plan alone.
 //!
-//! First comes chaos. Then a quorum is healed, and must answer every request and come to rest.
+//! A run has 40 requests, or rarely 240. Faults are injected for up to six seconds. Then a quorum
+//! is healed, frames take at most T/2, and clock skew is within its bound. Every request and change
+//! must now complete within ten virtual minutes, view changes must stop, and the replicas must
+//! become idle. If no replica is Byzantine, one that lost its journal must also vote again.
+//!
+//! The seed chooses the window (4 to 32), T (0.3 to 2 s), whether primaries put reads first, the
+//! features and the kinds of fault. `--with`, `--without`, `--only` and `--attack` override it, as
+//! in `--with context,snapshots,voids`. Clients sign in one run of five; tentative execution and
+//! unordered reads each occur in one of four. Replicas that are faulty, rolled back, abstaining or
+//! down for good never total more than f.
+//!
+//! | Component | Behavior and faults |
+//! |---|---|
+//! | Disks | Unsynced data is lost sector by sector. Operations fail, synced bits flip, writes are misdirected, and disks come back empty or rolled back. |
+//! | Ledgers | A crash loses any unsynced suffix. Half of them forget keys as early as allowed. The entries that a lagging replica gets often end between two certificates. |
+//! | Apps | A bank, in memory or durable, with or without tentative execution. It dies around a call, is slow, diverges, or splits into two groups. |
+//! | Clients | They retry at other gateways, reuse keys, sign requests, read without ordering, and verify every response |
+//! | Faulty replicas | They run the production core and alter its output (`testing/simulator/src/adversary/catalogue.rs`). They collude, but cannot forge signatures. Two processes can share one key (Twins), and messages can be off by one (`ByzzFuzz`). |
+//! | Changes, in one run of five | Members are replaced, join or leave; keys rotate; settings change; the app is switched. Approvals arrive at different times, are withdrawn, or race the end of a pause. A replica can die before each write of rule 39, or be down during all changes. |
+//! | Snapshots, in one run of three | Replicas prune and transfer state. Restores fail, processes die between writes, and faulty replicas offer false snapshots. If no snapshot can be verified, an administrator copies one. |
+//! | Restart points, in one run of nine | Each machine places them from its batches and its ledger, and again after a crash. Idle primaries propose empty batches, and faulty ones do so at will. The app is not restarted. |
+//! | `Directory` apps, in one run of thirty | The files are the list of executed writes, and a replica without them responds *lost*. Replays of some writes differ; one app, f+1 or all are restarted; a power failure can take a write. Members vote for points, fetch snapshots, keep copies and sign adoptions. An administrator demands points, approves snapshots and copies, corrects the app, and sometimes trusts a faulty member. Faulty members request points every 80 ms, up to 30 times, repeat old signatures, and offer false snapshots and copies. The rules for points see time pass 60 to 400 times as fast. |
+//! | Bounded ledgers, in one run of ten | Replicas prune entries and their keys; some keep their history. All clocks jump to or past the expiry of keys, clients retry old ones, and reconfigurations change the retention. Wiped, lagging and joining replicas adopt anchors, die before or after that, and get old COMMITs while they wait. Faulty replicas offer fresh, stale and forged anchors, lead a replica through one certificate after another, or stall. `sim run` needs `--bounded` for this. |
+//! | Scheduled jobs, in one run of ten | Administrators add, edit and remove schedules. All clocks jump to where ticks begin or cease to be due, and clients imitate ticks. The attack `false-ticks` brings early, late, repeated and forged ticks, and omits or backdates true ones. A tick must be called exactly if it is due and has never run, and due ticks must run after the healing. |
+//! | Outcalls, in one run of eleven | Apps call, and sidecars vote at one or two relays, which crash. The attack `false-records` closes requests early, and forges or misplaces records. `sim run` needs `--outcalls` for this. |
+//! | Pages that differ, in one run of nine | A stateless, `Memory` or `Directory` app shows a coin to reads or writes, stores one and shows it at once or later, or fails a write on some replicas. Replicas skip reads, one may be slow, and apps crash. The production `Differences` and `Holdings` decide on repairs. Faulty members take each side in turn, mark what they like, send RESULTs at the last moment, and claim to hold and vouch for snapshots, to vote, or to want a turn. Four runs of ten are *calm*: no frame is lost and no process ends. `sim run` needs `--pages` for this. |
+//! | Adoption, in one run of eight | The service begins with any earlier behavior version, and its first change of settings adopts the current one. The attack `late-copies` orders an altered copy of each request whose key has expired, once in each configuration. |
+//! | Voiding, in one run of ten | Members vote. Faulty ones vote for writes and future calls, flood, and repeat others' votes. |
+//!
+//! For speed, signatures are entries in a table that only the key's owner can write, and frames are
+//! passed as values. One run in 500 uses real keys, and 3% encode every frame. Client signatures
+//! are always real, and a reconfiguration proof is signed again with real keys.
 
 mod administer;
 mod aging;

@@ -1,8 +1,19 @@
 //! Which start of the app process answers.
 //!
-//! `byz run` writes a fresh number to the instance file before each start; in a pod the inode of
-//! the listening socket tells; the starts of a `Directory` app are counted. A connection that was made while that stayed the same leads to that
-//! start of the app and to no later one.
+//! The first matching row identifies it.
+//!
+//! | App | Identified by |
+//! |---|---|
+//! | `Directory` | The starts and exits that its supervisor reports |
+//! | Under `byz run` | A file, to which `byz run` writes a new number before each start |
+//! | In a pod, or on a loopback address | The inode of its listening socket, the boot ID and the network namespace |
+//! | Any other | The number of times that it was seen to be down |
+//!
+//! The containers of a pod share a network namespace, so the socket is visible without privileges,
+//! through `sock_diag(7)` or else `/proc/net`. If several listen on the port, the sidecar uses
+//! those that the kernel would prefer. Replaced workers go unnoticed. A new connection is used only
+//! if the instance is the same before and after connecting. On an established one, a reading up to
+//! 100 ms old is enough, because a call to a dead process fails anyway.
 
 use std::io::Read as _;
 use std::path::PathBuf;

@@ -1,6 +1,41 @@
 //! Rules 84 to 86: keeps a copy of the app's files before a restore, compares a replay's files with
 //! that copy, and adopts kept files. The replica's `Member` decides; this module performs its
 //! steps.
+//!
+//! A restore replaces the only files that are known to have every write, before a replay has shown
+//! that they can be derived again. So a copy comes first.
+//!
+//! | The roots hold | Copy |
+//! |---|---|
+//! | The files of an app that served, with a write after the newest intact snapshot | Replaces the earlier copy. One of an outvoted app is marked, and replaces no unmarked one that has every acknowledged write. |
+//! | An unfinished restore or replay, another version's files, or no content | None; the earlier copy stays |
+//! | Files without a record, as after an upgrade from release 0.2.0 | Made if there is none, with an unknown range of writes |
+//!
+//! `DirectorySnapshots::replace_roots` is the only function that replaces an app's files, and it
+//! needs a `Permit` from the state machine. The files of another version count as unfinished: a
+//! trial begins only while q+1 replicas serve, and a pause has a snapshot of them.
+//!
+//! The second comparison of rule 86, after an orderly stop, is for apps that tidy their files at
+//! SIGTERM, as `SQLite` does. Under `replay: Report`, after a replay with a difference, the copy
+//! stays until a certified snapshot has passed it, and neither a stop nor a repair requests one.
+//!
+//! Before it replaces the files of an app that served, a replica reads every chunk of their copy,
+//! or of the snapshot that makes a copy needless. That time grows with the data, also in the pause
+//! of a switch. A copy has the limits of a snapshot, except that of the depth. If none can be made,
+//! as on a full disk, the replica waits until f+1 others serve. It counts them only after 10 s,
+//! when the point reports from before a common crash have expired.
+//!
+//! An app that exits at three starts in a row while there is a copy counts as one whose replay
+//! differs, and is tried again every 10 seconds.
+//!
+//! An adoption needs no reconfiguration, so keys, policy, epoch and the app's version stay. The
+//! files are trusted on the administrators' word; `crates/recovery/src/copies.rs` prefers those
+//! that f+1 replicas have.
+//!
+//! In a recovery from a lost quorum, each survivor keeps its app's files before the plan is made.
+//! Every member gets a copy that f+1 survivors have, or that of a survivor whom the plan says it
+//! trusts; a survivor with other files keeps its own. A copy claims no call beyond the recovered
+//! log and its carried batches.
 
 use std::sync::Arc;
 use std::time::Duration;

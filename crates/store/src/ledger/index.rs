@@ -3,6 +3,12 @@
 //! Names are hashes, so each new row belongs on a random page of its table. A deferred index keeps
 //! new rows in memory and writes one bucket of neighboring names at a time, so that they share
 //! pages. Those rows need no durability of their own: they are read again from the entries.
+//!
+//! There are 256 buckets, by the hash's first byte, and after every 512 responses the next one is
+//! written. However clients choose their keys, at
+//! most 131,072 wait. The ledger records up to which sequence each bucket is written, and at its
+//! start a sidecar reads the waiting keys from later entries. At about ten million unexpired keys,
+//! a key again costs nearly one page, and never more.
 
 mod rows;
 mod schedule;

@@ -1,4 +1,11 @@
 //! The long form of the banks' settlement test: `cargo xtask settlement` builds and runs it.
+//!
+//! It sends 5,000 orders, 64 at a time, among three banks that each have a
+//! faulty replica. Payers overdraw; receivers accept, reject, do both at once or let the order
+//! expire; couriers drop, repeat, reorder and misdirect receipts; and one bank is killed every 230
+//! orders. Every response must equal that of a model which shares no code with the bank. The sums
+//! are checked every 50 orders, and at the end each order must have one outcome at all its banks,
+//! and every wallet must equal the model's. `--seed` fixes the choices, but not the timing.
 
 use std::num::NonZeroUsize;
 

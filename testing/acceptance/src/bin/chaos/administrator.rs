@@ -1,6 +1,18 @@
 //! The administrator of an impolite app, who knows nothing but what `byz status` advises.
 //!
 //! No advice excuses a lost write, unless no correct replica had it any more.
+//!
+//! While a replica is not ready, the test does what `byz status` advises: the first command in its
+//! `next:` line, or else the `--replay report` that earlier releases name in the details. It adds
+//! `--yes`, and `--accept-loss` if `byz recover` asks for that. If all four replays differ, it
+//! sometimes stops the service before that command. Without advice it waits, and once in a run
+//! moves the clocks past the time between two repairs. Except for the client of the pages that
+//! differ, it sends no requests meanwhile, because they would lead to a restart point that hides a
+//! missing repair.
+//!
+//! The seed fails if the service has not recovered within `--patience` of the last of at most four
+//! commands, or if a write is missing that a certified response has listed. With `--keep`, the file
+//! `commands` holds the output of every command.
 
 use std::fs::File;
 use std::io::Write as _;

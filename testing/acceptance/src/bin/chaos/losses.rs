@@ -1,6 +1,23 @@
 //! Which writes an impolite run may lose: only those whose last holder the run itself has destroyed.
 //!
 //! What a replica held is taken from its app's own evidence, and never from a status or a plan.
+//! The app records outside its files which writes it has in memory, and which it has saved. The
+//! test reads that when it injects a fault. It excuses a
+//! write only if no correct replica has ever saved it, and no app that was left running has it.
+//! These do not count:
+//!
+//! - The memory of an app that the test has killed, or whose sidecar or `byz run` it has killed.
+//!   After Ctrl-C, the memory of every app counts.
+//! - The files of a replica that has lost its disk.
+//! - The files and the memory of a silent replica.
+//!
+//! Even such a write may go only after advice that admits a loss: `--accept-loss`, `byz void` or
+//! `--replay report`. The exception is the write that no replay repeats in `lost-disks`, because a
+//! recovery executes the last requests again, and no survivor may know their first responses. After
+//! `--replay report`, a run injects no further fault, because any replay may then lose a write.
+//!
+//! The summary says how many recoveries needed `--accept-loss`, how many of those lost a write that
+//! a client had seen, and how many of their plans said `ARE LOST`.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,12 @@
 //! One run: prepare the service, inject each fault, and end as every run does.
+//!
+//! 1. Depending on the features, the service is reconfigured, given a new secret, switched, left
+//!    idle until it has passed a restart point, and aged until it has pruned bodies.
+//! 2. Each fault is injected between concurrent requests, and healed. Apps crash, hang or differ;
+//!    disks fill up or flip bits; replicas are killed, cut off, lose power, have wrong clocks, or
+//!    lie. The service must recover before the next fault.
+//! 3. Everything is restarted, and then one replica is rebuilt from its keys. The service must
+//!    recover from both.
 
 use std::path::Path;
 use std::time::Duration;

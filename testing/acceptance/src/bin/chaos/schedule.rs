@@ -1,4 +1,15 @@
 //! What a seed decides. It does not decide the timing.
+//!
+//! With `--lifecycle`, a seed has another schedule, and fails unless it sees each of these steps:
+//!
+//! 1. The secret is rotated, a `Directory` app passes an idle restart point, and the horizon
+//!    advances on all replicas.
+//! 2. One replica is backed up amid requests, and the backup verifies.
+//! 3. Two replicas are destroyed amid requests (`lost-quorum`), or the whole data directory after a
+//!    last backup (`restore`). `byz recover` must lose no acknowledged write.
+//! 4. One fault follows that the service must survive. It is never `hang`, `fatal-read`,
+//!    `full-disk` or `forged-state`.
+//! 5. Everything is restarted, and the replica that is rebuilt begins at an anchor.
 
 use std::fmt;
 

@@ -1,5 +1,38 @@
 //! Everyday events that an impolite app survives alone. Before each, the app acknowledges a write
 //! that no replay repeats, and its next stop may be set to fail.
+//!
+//! An impolite run tests that a write that any correct replica's disk or running app still had is
+//! there after the advice has been followed. With `--impolite`, every seed is such a run. A third
+//! of its `Directory` apps are declared crash-safe, a third write through without declaring it, and
+//! a third save only at SIGTERM. The seed chooses their habits, which `habits.rs` lists:
+//!
+//! | Habit | Apps |
+//! |---|---|
+//! | Closes the connection after a 500; sends a body with HEAD; waits for open connections at SIGTERM; buffers random numbers | Half, for each |
+//! | A replay refuses an acknowledged write, answers it differently, or crashes at it | All |
+//! | A stop hangs or fails once on some replicas, or a timer prevents every stop | A third, and all with `failed-point` |
+//! | The responses to some reads and writes have a random bit that replicas and replays do not agree on; the files stay equal | Two thirds |
+//!
+//! One more client requests the pages that differ whenever the others send requests. In half of
+//! those runs it also continues while the service recovers. Before the first fault, one such page
+//! must get a 502, and every request beside it must succeed. A write to such a page that was
+//! acknowledged counts like any other.
+//!
+//! A run has one or two faults, each after a write that no replay repeats. It ends with a restart,
+//! and a quarter of the runs then rebuild a replica.
+//!
+//! | Fault | What happens |
+//! |---|---|
+//! | `interrupt` | Ctrl-C |
+//! | `crash` | SIGKILL to one, two or all apps, or to their sidecars |
+//! | `crash-three` | The same on three replicas. Or three apps are killed with `byz run`, and the fourth is stopped by its guard. |
+//! | `crash-all` | SIGKILL to every process |
+//! | `failed-point` | The stop at a restart point fails |
+//! | `beside-silent` | One to three apps are killed while another replica has `--fault mute`, or its sidecar stands still. The other three must recover without it. |
+//! | `lost-disks` | After Ctrl-C or a crash of every process, two replicas lose all their files, and `byz recover` begins a new epoch |
+//! | `equal-replay` | Three or four replicas crash with no call in flight. Their replays answer the last write as before, but do not store it. The app is always crash-safe. |
+//! | `refused-switch` | The next version fails in its trial, or in the pause. The three replicas outside the trial must serve again without a command, unless the app fails to stop and is not crash-safe. |
+//! | `edit-project` | After Ctrl-C or a crash, the project gets new code and another database of the app's name, with or without a journal. Only the code may reach the replicas. |
 
 use std::fs;
 use std::time::Duration;

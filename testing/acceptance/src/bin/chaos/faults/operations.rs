@@ -1,4 +1,15 @@
 //! `byz exec` and `byz purge` amid requests, with a kill at one of their stages.
+//!
+//! With `--operations`, a seed has a `Directory` app, and in any order one `byz exec`, one
+//! `byz purge` and one of the ordinary faults. At a stage that the seed
+//! chooses, half of them meet a kill of every process, and a third a kill of one or two sidecars or
+//! apps. If a command then ends with code 3, `byz exec --last` gives its outcome. One that the kill
+//! has undone is repeated, and must succeed.
+//!
+//! | Fault | What happens | Passes if |
+//! |---|---|---|
+//! | `exec` | The command adds a write to the app's list | The write is there exactly once if `byz` says that it has taken effect, and otherwise never |
+//! | `purge` | Requests store a secret in the app's files, and delete it | The data directory has the secret until the purge, and no file has it afterwards. Every gateway answers the retry of an earlier write with 410. |
 
 use std::fs;
 use std::path::PathBuf;

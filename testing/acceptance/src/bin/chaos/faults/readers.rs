@@ -1,4 +1,21 @@
 //! Faults of readers.
+//!
+//! With `--readers`, a seed has a crash-safe `Directory` app with one to three readers, with either
+//! determinism, and in half of the seeds an excluded path. A quarter of the services get their
+//! readers by a switch. Each must first serve a read after a restart point. It then has one of the
+//! ordinary faults, half of the time a kill of sidecars or main processes, and two or three of
+//! these:
+//!
+//! | Fault | What happens | Passes if |
+//! |---|---|---|
+//! | `kill-readers` | One or all readers of a replica are killed amid reads, alone or with its main process or sidecar | The service recovers |
+//! | `bad-read` | One read of a burst always crashes its reader, hangs, or tries to write | All others succeed. If it does so on all replicas, it gets a certified 502 or 500, unless it has responded, and no app replays. |
+//! | `stale-cache` | A read omits the last write, on one replica or on all | One is outvoted. On all, the response is certified, and the check of the history must report it. |
+//! | `change-readers` | A switch turns readers off and on, or changes their paths, in half of the cases with a crash during its pause; or a restart changes their number | The service recovers, also from a kill of all processes after each switch |
+//!
+//! A reader marks its responses, so clients check that readers served exactly the declared reads.
+//! With provided determinism, the response to a write depends on the reads that the main process
+//! has had, so a replay that sends it others differs.
 
 use std::time::Duration;
 
