@@ -4,8 +4,9 @@
 //! to them. In order of precedence:
 //!
 //! 1. the kubectl context named by `--context` or `BYZANTINE_E2E_CONTEXT`;
-//! 2. the cluster of the script in `BYZANTINE_CLUSTER_SCRIPT`, which takes `up`, `down`,
-//!    `load FILE`, and `env` (prints shell lines that set `PATH` and `KUBECONFIG`);
+//! 2. the cluster of the script in `BYZANTINE_CLUSTER_SCRIPT`, which takes `build` (installs the
+//!    programs), `up`, `down`, `load FILE`, and `env` (prints shell lines that set `PATH` and
+//!    `KUBECONFIG`);
 //! 3. the kind cluster `byzantine`, unless kubectl's current context is another one.
 
 use std::ffi::OsString;

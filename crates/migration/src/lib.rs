@@ -9,6 +9,11 @@
 //! Every step is a function of the originals, so a migration that was interrupted is run again
 //! from the start. [`migrate_service`] does this for all replicas at once, [`migrate_volume`] for
 //! one replica that exchanges offers with the others.
+//!
+//! The new log differs from any other only in a replay: each migrated request carries its original
+//! seed and host (`crates/base/src/message/legacy/migrated.rs`). The new leaves need a new origin,
+//! or a replica would sign two trees of one size. Each replica therefore swaps its vote key and
+//! cosigner key, which yields a membership that all can derive without a further round.
 
 #![allow(
     clippy::missing_errors_doc,

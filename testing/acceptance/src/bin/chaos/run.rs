@@ -7,6 +7,18 @@
 //!    lie. The service must recover before the next fault.
 //! 3. Everything is restarted, and then one replica is rebuilt from its keys. The service must
 //!    recover from both.
+//!
+//! | Criterion | Passes if |
+//! |---|---|
+//! | Proofs | Every response verifies, except at the gateway of a faulty replica |
+//! | Linearizability | One list could have given all responses, in an order consistent with real time. A write with a 410, a 502, a 504 or no response may take effect once or not at all; one with the app's 500 must not. |
+//! | Recovery | Within `--patience` (120 s, after the five minutes that a hung write gets), a write succeeds, and all replicas are ready and hold the list in its response |
+//! | Stopping | Only more than f bit flips, or apps that disagree on more than f replicas, may prevent recovery. A status must then give a reason. |
+//!
+//! The test restarts `byz run` if that gives up, and runs the `byz void` command that a status
+//! names. A preloaded library, which needs a C compiler, shifts clocks, cuts links and records
+//! unsynced writes. Creations, renames, deletions and the app's files always survive a power loss.
+//! `full-disk` mounts tmpfs, which needs user namespaces.
 
 use std::path::Path;
 use std::time::Duration;
