@@ -39,13 +39,10 @@ class Shelf(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["content-length"]))
-        if self.path == "/pid":
-            (DATA / "app.pid").write_text(f"{os.getpid()} {os.environ['BYZANTINE_REPLICA']}")
-            return self.respond({})
         identifier = str(uuid.uuid4())
         (DATA / "files" / identifier).write_bytes(body)
         query("INSERT INTO files VALUES (?, ?)", self.path, identifier)
-        return self.respond(identifier)
+        self.respond(identifier)
 
     def respond(self, document: object) -> None:
         body = json.dumps(document).encode()

@@ -1,4 +1,4 @@
-"""`/coin` shows one bit and `/noise` many on which replicas do not agree. A POST stores them."""
+"""`/noise` shows bits on which replicas do not agree. A POST stores them."""
 
 import os
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -8,8 +8,7 @@ from pathlib import Path
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         noise = Path("/proc/sys/kernel/random/uuid").read_bytes()
-        pages = {"/coin": b"%d" % (noise[0] % 2), "/noise": noise}
-        body = pages.get(self.path.partition("?")[0], b"plain")
+        body = noise if self.path.partition("?")[0] == "/noise" else b"plain"
         if self.command == "POST":
             Path("stored.txt").write_bytes(body)
         self.send_response(200)

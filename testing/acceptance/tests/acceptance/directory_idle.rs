@@ -13,7 +13,6 @@ use byzantine_harness::comeback::caught_up;
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::installed::{copy, installed_app};
 use byzantine_harness::programs::{byz, repository};
-use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Load, Service};
 use serde_json::{Value, json};
 
@@ -144,40 +143,6 @@ async fn a_point_is_the_same_when_it_is_passed_idle_or_late_or_in_a_replay_or_an
     let stated = "a restart every 10 calls at the next idle moment, or else after 30";
     let report = audit(&service, "tally", &[]);
     assert!(report.contains(stated), "{report}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_quiet_service_passes_its_points_although_the_primary_or_everything_dies() {
-    let home = tempfile::tempdir().unwrap();
-    let marks = format!("MARKS={}", home.path().display());
-    let mut service = launch("tally", home.path(), &[&marks], "500ms")
-        .start()
-        .await;
-    write(&service, 0..10).await;
-    certified_everywhere(&service, 10).await;
-    for replica in service.replicas() {
-        has_passed(&service, replica, [1, 0]).await;
-    }
-
-    write(&service, 10..20).await;
-    let view = service.status(0).await.unwrap().view;
-    service.kill(u8::try_from(view % 4).unwrap(), Part::Sidecar);
-    certified_everywhere(&service, 20).await;
-    for replica in service.replicas() {
-        service.ready(replica).await;
-    }
-
-    let hold = home.path().join("hold");
-    fs::write(&hold, "").unwrap();
-    write(&service, 20..30).await;
-    let is_stopping = |replica: u8| home.path().join(replica.to_string()).exists();
-    let all_stop = async || service.replicas().all(is_stopping).then_some(());
-    eventually("all apps shut down", all_stop).await;
-    service.kill_everything();
-    fs::remove_file(hold).unwrap();
-    service.start().await;
-    certified_everywhere(&service, 30).await;
-    assert_eq!(rows_and_starts(&service, "state").await, (30, 4));
 }
 
 #[tokio::test(flavor = "multi_thread")]

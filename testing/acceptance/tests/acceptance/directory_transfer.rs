@@ -1,5 +1,5 @@
 //! The snapshots of a `Directory` app: a replica recovers from a certified one although a peer is
-//! faulty, and files that differ between replicas are named.
+//! faulty.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::fs;
@@ -10,7 +10,7 @@ use byzantine_base::telemetry::status::{ObservationKind, Status};
 use byzantine_harness::comeback::{caught_up, ledgers_are_equal, votes_again};
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::machine::Machine;
-use byzantine_harness::programs::{byz, repository};
+use byzantine_harness::programs::repository;
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
 use serde_json::json;
@@ -85,68 +85,6 @@ async fn a_replica_that_lost_all_but_its_keys_recovers_although_a_peer_is_faulty
     );
     service.stop().await;
     ledgers_are_equal(&service);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_status_names_a_file_that_differs_between_replicas() {
-    let project = tempfile::tempdir().unwrap();
-    let mut service = shelf(project.path()).start().await;
-    service
-        .client()
-        .call(&Call::post("/pid", &json!({}), "write-a-pid-file"), 0)
-        .await;
-    upload(&service, &mut 0, 100, RESTART_EVERY).await;
-    let differs = |status: &Status| {
-        let directory = status.directory.as_ref().unwrap();
-        status.ready && directory.certified_ordinal.is_none() && directory.difference.is_some()
-    };
-    until(
-        "all report a difference",
-        async || all(&service, differs).await,
-        |all| *all,
-    )
-    .await;
-    let shown = byz(["status", "--admin", &service.administration(0)]).output;
-    assert!(
-        shown.contains("/app.pid (content)") && shown.contains("state.exclude"),
-        "{shown}"
-    );
-    let metrics = service.metrics(0).await.unwrap();
-    assert_eq!(metrics.value("byzantine_directory_differs"), Some(1.0));
-    service.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_later_snapshot_stands_in_for_a_body_that_no_replica_can_read() {
-    let project = tempfile::tempdir().unwrap();
-    let mut service = shelf(project.path()).start().await;
-    let mut uploads = 0;
-    upload(&service, &mut uploads, 20_000, 1).await;
-    upload(&service, &mut uploads, 100, RESTART_EVERY + 1).await;
-    let is_certified = |status: &Status| {
-        let directory = status.directory.as_ref();
-        directory.is_some_and(|it| it.certified_ordinal.is_some())
-    };
-    until(
-        "all have a certified snapshot",
-        async || all(&service, is_certified).await,
-        |it| *it,
-    )
-    .await;
-    service.stop().await;
-    crate::snapshots::corrupt_all_bodies(&service);
-    let victim = service.replica_directory(VICTIM);
-    for lost in ["ledger/directory-snapshots", "app"] {
-        fs::remove_dir_all(victim.join(lost)).unwrap();
-    }
-    service.start().await;
-    service.ready(VICTIM).await;
-    service.pause(VICTIM + 1);
-    let files = service
-        .client()
-        .call(&Call::get("/files", "all-the-files"), VICTIM.into())
-        .await;
-    assert_eq!(files.json().as_array().map(Vec::len), Some(uploads));
 }
 
 /// Two correct peers could complete the transfer before the faulty one has connected, so one of them

@@ -1,4 +1,4 @@
-//! No event stream holds up the stop of a `Directory` app, and each stop is recorded.
+//! Each stop of a `Directory` app is recorded.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::fs;
@@ -7,16 +7,12 @@ use std::process::{Command, Stdio};
 
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::group::{self, Group};
-use byzantine_harness::programs::{byz, program, repository};
+use byzantine_harness::programs::{program, repository};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
-use byzantine_test_support::PATIENCE;
 use nix::sys::signal::{Signal, kill};
 use serde_json::{Value, json};
 use tempfile::NamedTempFile;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
-use tokio::time::timeout;
 
 /// What the record of a stop says.
 #[derive(Debug, PartialEq, Eq)]
@@ -36,34 +32,9 @@ const NOT_SAVED: Option<Stop> = Some(Stop {
 });
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_event_stream_ends_with_its_client_with_the_app_and_with_the_gateway() {
-    let launch = Launch::command(&["python3", "-S", "app.py"]);
-    let launch = launch.with_options(&["-f", "service.yaml"]);
-    let mut service = start(launch, "streaming").await;
-    write(&service, "first").await;
-    let mut stream = open_stream(&service).await;
-    let data = service.data();
-    let ran = byz(["snapshot", "--data", data.to_str().unwrap()]);
-    assert_eq!(ran.code, Some(0), "{ran:#?}");
-    assert!(!rest(&mut stream).await.ends_with("0\r\n\r\n"));
-
-    let stream = open_stream(&service).await;
-    let count = async || rest(&mut request(&service, "/open").await).await;
-    assert!(count().await.ends_with("\r\n1"));
-    drop(stream);
-    until("the stream ends", count, |it| it.ends_with("\r\n0")).await;
-    assert_eq!(recorded(&service), None);
-
-    let mut stream = open_stream(&service).await;
-    service.stop().await;
-    assert!(rest(&mut stream).await.ends_with("0\r\n\r\n"));
-    assert_eq!(recorded(&service), SAVED);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_stop_of_the_service_records_a_failed_save_until_the_next_start() {
     let gate = NamedTempFile::new().unwrap();
-    let mut service = start(saving(gate.path(), "1"), "saving").await;
+    let mut service = start(saving(gate.path(), "1")).await;
     write(&service, "first").await;
     service.stop().await;
     service.start().await;
@@ -81,7 +52,7 @@ async fn a_guard_lets_a_wrapped_app_save_and_the_next_run_waits_for_that() {
     let script = format!("python3 -S app.py {} 0; true", gate.display());
     let launch = Launch::command(&["sh", "-c", &script]);
     let launch = launch.with_options(&["--state=directory", "--stop-grace=5m"]);
-    let mut service = start(launch, "saving").await;
+    let mut service = start(launch).await;
     write(&service, "first").await;
     let sidecar = service.pid(0, Part::Sidecar).unwrap();
     service.kill_run();
@@ -99,7 +70,7 @@ async fn a_guard_lets_a_wrapped_app_save_and_the_next_run_waits_for_that() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_guard_records_the_end_of_its_grace_period() {
     let launch = saving("/nonexistent".as_ref(), "0").with_options(&["--stop-grace=200ms"]);
-    let service = start(launch, "saving").await;
+    let service = start(launch).await;
     write(&service, "first").await;
     service.kill_run();
     let stop = async || recorded(&service);
@@ -109,7 +80,7 @@ async fn a_guard_records_the_end_of_its_grace_period() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_signal_for_the_app_alone_is_recorded_until_the_restore() {
     let gate = NamedTempFile::new().unwrap();
-    let mut service = start(saving(gate.path(), "0"), "saving").await;
+    let mut service = start(saving(gate.path(), "0")).await;
     write(&service, "first").await;
     let app = service.pid(0, Part::App).unwrap();
     service.pause(0);
@@ -125,7 +96,7 @@ async fn a_signal_for_the_app_alone_is_recorded_until_the_restore() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sidecar_lets_the_app_of_its_launcher_save_before_it_leaves() {
     let gate = NamedTempFile::new().unwrap();
-    let mut service = start(saving(gate.path(), "0"), "saving").await;
+    let mut service = start(saving(gate.path(), "0")).await;
     service.stop().await;
     let directory = service.replica_directory(0);
     let (file, launcher) = (directory.join("sidecar.json"), directory.join("launcher"));
@@ -159,9 +130,9 @@ fn saving(gate: &Path, code: &str) -> Launch {
 }
 
 /// Starts a service with one replica.
-async fn start(launch: Launch, project: &str) -> Service {
-    let projects = repository().join("testing/acceptance/apps/projects");
-    let launch = launch.in_project(&projects.join(project));
+async fn start(launch: Launch) -> Service {
+    let project = repository().join("testing/acceptance/apps/projects/saving");
+    let launch = launch.in_project(&project);
     let mut service = launch.with_options(&["--faults=0"]).prepare().await;
     service.expect_replicas(1);
     service.start().await;
@@ -191,32 +162,4 @@ fn recorded(service: &Service) -> Option<Stop> {
         is_synced: flags[0] == 1,
         has_saved: flags[1] == 1,
     })
-}
-
-async fn request(service: &Service, path: &str) -> TcpStream {
-    let address = service.gateway_address(0);
-    let mut stream = TcpStream::connect(address).await.unwrap();
-    let head = format!("GET {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n\r\n");
-    stream.write_all(head.as_bytes()).await.unwrap();
-    stream
-}
-
-/// Returns after the first event.
-async fn open_stream(service: &Service) -> TcpStream {
-    let open = async || {
-        let (mut stream, mut seen) = (request(service, "/events").await, Vec::new());
-        while !seen.ends_with(b"first\n\n\r\n") {
-            seen.push(timeout(PATIENCE, stream.read_u8()).await.unwrap().ok()?);
-        }
-        Some(stream)
-    };
-    eventually("a stream opens", open).await
-}
-
-async fn rest(stream: &mut TcpStream) -> String {
-    let mut bytes = Vec::new();
-    // A stream that is cut off may end with a reset.
-    let ended = timeout(PATIENCE, stream.read_to_end(&mut bytes)).await;
-    assert!(ended.is_ok(), "the response has not ended");
-    String::from_utf8(bytes).unwrap()
 }

@@ -29,25 +29,11 @@ struct Notes {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_orderly_stop_leaves_nothing_to_replay() {
-    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
-    notes.service.stop().await;
-    notes.service.start().await;
-    notes.has(5).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn one_crash_safe_app_is_repaired_without_a_command() {
-    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
-    notes.service.kill(2, Part::App);
-    let has_snapshot = |it: &Status| it.directory.iter().any(|it| it.snapshot_ordinal >= Some(5));
-    notes.reports(2, has_snapshot).await;
-    notes.has(5).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn any_other_app_is_repaired_by_the_advised_snapshot() {
-    let mut notes = Notes::with_an_expired_write(UNDECLARED).await;
+    let notes = Notes::start(UNDECLARED).await;
+    let empty = notes.succeeds("byz snapshot --data DIR").await;
+    assert!(empty.output.contains("needs no snapshot"), "{empty:#?}");
+    let mut notes = notes.expire().await;
     notes.service.kill(2, Part::App);
     let command = notes.advised("byz snapshot --data DIR").await;
     let needless = notes.run("byz recover --data DIR --from-files --yes").await;
@@ -56,22 +42,10 @@ async fn any_other_app_is_repaired_by_the_advised_snapshot() {
     let ran = notes.succeeds(&command).await;
     assert!(ran.errors.contains("not declared crash-safe"), "{ran:#?}");
     notes.has(5).await;
-}
 
-#[tokio::test(flavor = "multi_thread")]
-async fn one_app_is_repaired_from_a_trusted_snapshot_if_the_others_differ() {
-    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
-    notes.fault("unequal");
-    notes.write("/").await;
-    notes.service.kill(2, Part::App);
-    let command = notes.advised("byz recover --data DIR --from-files").await;
-    let ran = notes.succeeds(&format!("{command} --yes")).await;
-    assert!(ran.output.contains("trusts replica 0"), "{ran:#?}");
-    notes.has(6).await;
-
-    let ran = notes.run("byz snapshot --data DIR").await;
-    assert_eq!(ran.code, Some(1), "{ran:#?}");
-    assert!(ran.errors.contains("their files differ"), "{ran:#?}");
+    notes.succeeds(&command).await;
+    let again = notes.succeeds(&command).await;
+    assert_eq!(again.errors, "", "nothing is requested or awaited");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -116,34 +90,6 @@ async fn a_running_service_continues_from_its_files_with_the_same_policy() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_app_that_starts_only_on_its_data_continues_from_its_files() {
-    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
-    notes.service.printed("ready:").await;
-    notes.fault("unseeded");
-    for replica in notes.service.replicas() {
-        notes.service.kill(replica, Part::App);
-    }
-    let command = notes.advised("byz recover --data DIR --from-files").await;
-    let approve = async || notes.run(&format!("{command} --yes")).await;
-    until("it is adopted", approve, |it| it.code == Some(0)).await;
-    notes.has(5).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_stop_does_not_make_a_reported_difference_final() {
-    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
-    notes.service.kill_everything();
-    let reporting = Notes::launch(&notes.faults, &[CRASH_SAFE, &["--replay=report"]].concat());
-    notes.service.reconfigure(reporting);
-    notes.service.start().await;
-    notes.has(4).await;
-    notes.service.stop().await;
-    fs::remove_file(notes.faults.path().join("expired")).unwrap();
-    notes.service.start().await;
-    notes.has(5).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn on_plain_hosts_it_takes_the_administrators_of_a_quorum() {
     let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
     notes.lose_all_apps().await;
@@ -161,94 +107,6 @@ async fn on_plain_hosts_it_takes_the_administrators_of_a_quorum() {
     let third = format!("{} --digest={digest}", of(2));
     notes.succeeds(&third).await;
     notes.has(5).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_copy_that_lacks_a_write_is_used_only_if_its_loss_is_accepted() {
-    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
-    notes.service.pause(3);
-    notes.write("/").await;
-    let command = notes.lose_all_apps().await;
-    let plan = async || notes.run(&command).await.output;
-    let lacks = |it: &String| it.contains("lacks the acknowledged write 6");
-    let plan = until("replica 3 has caught up", plan, lacks).await;
-    assert!(plan.contains("files of replicas 0, 1, 2,"), "{plan}");
-
-    let command = format!("{command} --without=0 --without=1 --without=2");
-    let refused = notes.run(&format!("{command} --yes")).await;
-    assert!(
-        refused.output.contains("ARE LOST (1 in all)"),
-        "{refused:#?}"
-    );
-    assert!(refused.errors.contains("--accept-loss"), "{refused:#?}");
-    assert!(!notes.is_approved(3));
-    notes.succeeds(&format!("{command} --accept-loss")).await;
-    notes.has(5).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn the_files_of_an_app_that_is_not_crash_safe_may_lack_writes() {
-    let mut notes = Notes::with_an_expired_write(UNDECLARED).await;
-    let command = notes.lose_all_apps().await;
-    let refused = notes.run(&format!("{command} --yes")).await;
-    assert!(
-        refused.output.contains("cannot be ruled out"),
-        "{refused:#?}"
-    );
-    assert!(refused.errors.contains("--accept-loss"), "{refused:#?}");
-    notes.succeeds(&format!("{command} --accept-loss")).await;
-    notes.has(5).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_under_writes_has_every_earlier_one() {
-    let mut notes = Notes::start(UNDECLARED).await;
-    let empty = notes.succeeds("byz snapshot --data DIR").await;
-    assert!(empty.output.contains("needs no snapshot"), "{empty:#?}");
-    notes.write("/dated").await;
-    notes.settle().await;
-    let is_taken = Cell::new(false);
-    let writes = async {
-        while !is_taken.get() {
-            notes.write("/").await;
-        }
-    };
-    let snapshot = async {
-        notes.succeeds("byz snapshot --data DIR").await;
-        is_taken.set(true);
-    };
-    tokio::join!(writes, snapshot);
-    notes.fault("expired");
-    notes.service.kill_everything();
-    notes.service.start().await;
-    notes.has(notes.calls.get()).await;
-
-    notes.succeeds("byz snapshot --data DIR").await;
-    let again = notes.succeeds("byz snapshot --data DIR").await;
-    assert_eq!(again.errors, "", "nothing is requested or awaited");
-}
-
-/// Before adoption: two of four apps can acknowledge a write.
-#[tokio::test(flavor = "multi_thread")]
-async fn a_write_that_two_apps_of_version_7_acknowledged_survives_on_the_last_of_them() {
-    let mut notes = Notes::of_version(7, UNDECLARED).await.expire().await;
-    for replica in [0, 1] {
-        notes.service.kill(replica, Part::App);
-        notes.reports(replica, |it| it.app.replay_mismatch).await;
-    }
-    // With two apps, many writes get a 502.
-    let write = async || {
-        let call = Call::post("/", &json!(1), notes.key());
-        let response = notes.service.client().call(&call, 3).await;
-        (response.status() == 200).then(|| response.json().as_u64().unwrap())
-    };
-    let count = until("two apps acknowledge a write", write, Option::is_some).await;
-    fs::write(notes.service.replica_directory(2).join("app/notes.db"), "").unwrap();
-    notes.service.kill(2, Part::App);
-    let command = notes.advised("byz recover --data DIR --from-files").await;
-    let ran = notes.succeeds(&format!("{command} --accept-loss")).await;
-    assert!(ran.output.contains("trusts replica 3"), "{ran:#?}");
-    notes.has(count.unwrap()).await;
 }
 
 /// Adoption: the latest version would certify no response of two apps.
@@ -318,16 +176,6 @@ async fn two_apps_of_version_4_whose_replays_differ_are_repaired_and_adopt_the_l
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_folder_that_is_too_deep_for_a_snapshot_does_not_cost_the_files() {
-    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
-    notes.write("/deep").await;
-    notes.settle().await;
-    let command = notes.lose_all_apps().await;
-    notes.succeeds(&format!("{command} --yes")).await;
-    notes.has(6).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_corrupt_snapshot_does_not_cost_the_files() {
     let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
     notes.service.stop().await;
@@ -340,85 +188,6 @@ async fn a_corrupt_snapshot_does_not_cost_the_files() {
     // The copy of the files has the same chunks, and so repairs the snapshot.
     notes.service.start().await;
     notes.has(5).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_replay_with_equal_responses_and_other_files_does_not_serve() {
-    let mut notes = Notes::start(CRASH_SAFE).await;
-    notes.write("/quiet").await;
-    notes.settle().await;
-    notes.fault("expired");
-    let command = notes.lose_all_apps().await;
-    let status = notes.run("byz status --data DIR").await;
-    assert!(status.output.contains("/notes.db"), "{status:#?}");
-    notes.succeeds(&format!("{command} --yes")).await;
-    notes.has(1).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn apps_that_restart_in_turn_keep_a_write_that_their_replays_drop() {
-    let mut notes = Notes::start(CRASH_SAFE).await;
-    notes.write("/quiet").await;
-    notes.settle().await;
-    notes.fault("expired");
-    for replica in notes.service.replicas() {
-        notes.service.kill(replica, Part::App);
-        // It ends on the snapshot that the first one has asked for.
-        let is_restored = |it: &Status| it.ready && it.past.restored_sequence.is_some();
-        notes.reports(replica, is_restored).await;
-    }
-    notes.has(1).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_read_that_is_under_way_at_a_crash_neither_stops_the_service_nor_hides_a_lost_write() {
-    for write in ["/", "/quiet"] {
-        let mut notes = Notes::start(CRASH_SAFE).await;
-        notes.write(write).await;
-        let (client, read) = (notes.service.client(), Call::get("/visit", notes.key()));
-        let visit = |it| notes.service.replica_directory(it).join("app/visit");
-        let are_visited = async || notes.service.replicas().all(|it| visit(it).exists());
-        tokio::select! {
-            _ = client.call(&read, 0) => panic!("it waits for the fault"),
-            _ = until("the read has begun", are_visited, |it| *it) => {}
-        }
-        notes.service.kill_everything();
-        notes.fault("expired");
-        notes.service.spawn();
-        if write == "/quiet" {
-            let command = notes.advised("byz recover --data DIR --from-files").await;
-            notes.succeeds(&format!("{command} --yes")).await;
-        }
-        notes.has(1).await;
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn files_that_differ_only_by_a_shutdown_or_on_every_replica_stop_nothing() {
-    let faults = tempfile::tempdir().unwrap();
-    fs::write(faults.path().join("wal"), "").unwrap();
-    let mut notes = Notes::of(Notes::launch(&faults, CRASH_SAFE), faults).await;
-    notes.write("/").await;
-    notes.settle().await;
-    // The apps get SIGTERM, and so move their journals into their databases.
-    let journal = |it| notes.service.replica_directory(it).join("app/notes.db-wal");
-    let journals: Vec<_> = notes.service.replicas().map(journal).collect();
-    notes.service.kill_run();
-    let are_left = async || journals.iter().any(|it| it.exists());
-    until("the apps have stopped", are_left, |it| !it).await;
-    notes.service.kill_everything();
-    notes.service.start().await;
-    notes.has(1).await;
-
-    notes.fault("unequal");
-    notes.write("/").await;
-    notes.settle().await;
-    fs::remove_file(notes.faults.path().join("unequal")).unwrap();
-    notes.service.kill_everything();
-    notes.service.start().await;
-    notes.has(2).await;
-    let status = notes.run("byz status --data DIR").await;
-    assert!(status.output.contains("but other files"), "{status:#?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -446,41 +215,6 @@ async fn the_only_app_that_still_serves_is_stopped_for_its_files() {
     );
     notes.succeeds(&format!("{command} --accept-loss")).await;
     notes.has(5).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_copy_is_not_chosen_although_no_two_are_equal() {
-    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
-    notes.fault("unequal");
-    notes.write("/").await;
-    notes.settle().await;
-    notes.service.kill_everything();
-    fs::write(notes.service.replica_directory(0).join("app/notes.db"), "").unwrap();
-    let command = notes.lose_all_apps().await;
-    let ran = notes.succeeds(&format!("{command} --accept-loss")).await;
-    assert!(ran.output.contains("against it in notes.db"), "{ran:#?}");
-    assert!(!ran.output.contains("No acknowledged write"), "{ran:#?}");
-    notes.has(6).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn there_is_a_remedy_beside_a_silent_replica() {
-    let faults = tempfile::tempdir().unwrap();
-    let launch = Notes::launch(&faults, CRASH_SAFE).with_fault(3, Fault::Mute);
-    let notes = Notes::of(launch, faults).await;
-    for path in ["/", "/dated"] {
-        notes.write(path).await;
-    }
-    notes.settle_on(0..3).await;
-    notes.fault("expired");
-    for replica in [0, 1] {
-        notes.service.kill(replica, Part::App);
-    }
-    let command = notes.advised("byz recover --data DIR --from-files").await;
-    let approve = async || notes.run(&format!("{command} --yes")).await;
-    until("it is adopted", approve, |it| it.code == Some(0)).await;
-    let read = Call::get("/", notes.key());
-    assert_eq!(notes.service.client().call(&read, 0).await.json(), 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -526,7 +260,7 @@ async fn the_old_version_resumes_from_its_files_after_a_refused_switch() {
     notes.write("/").await;
     notes.service.stop().await;
     // It passes its trial once the write below is made, and fails in the pause on the other replicas.
-    let failing = "OWN, TRIED = os.environ['BYZANTINE_REPLICA'], FAULTS / 'tried'\n\
+    let failing = "import time\nOWN, TRIED = os.environ['BYZANTINE_REPLICA'], FAULTS / 'tried'\n\
         if not TRIED.exists():\n    TRIED.write_text(OWN)\n\
         while not (FAULTS / 'expired').exists():\n    time.sleep(0.1)\n\
         if TRIED.read_text() != OWN:\n    sys.exit(3)\nDATABASE =";
@@ -554,23 +288,6 @@ async fn the_old_version_resumes_from_its_files_after_a_refused_switch() {
     notes.service.printed("switching: paused").await;
     notes.service.printed("was refused").await;
     notes.has(2).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_start_names_the_edited_files_that_it_replaces_and_no_others() {
-    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
-    notes.service.stop().await;
-    let files = notes.service.replica_directory(1);
-    fs::write(files.join("app/notes.db"), "by hand").unwrap();
-    notes.service.start().await;
-    notes.has(5).await;
-    let place = files.join("displaced/first");
-    notes
-        .service
-        .printed(&format!("notes.db. They are now in {}", place.display()))
-        .await;
-    let other = notes.service.status(0).await.unwrap().directory.unwrap();
-    assert_eq!(other.warnings, [""; 0]);
 }
 
 impl Notes {

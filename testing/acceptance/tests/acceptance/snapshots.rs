@@ -204,7 +204,7 @@ async fn unverifiable_snapshots_allow_no_pruning_and_no_transfer_and_the_status_
     counter.is_whole().await;
 }
 
-pub(crate) fn corrupt_all_bodies(service: &Service) {
+fn corrupt_all_bodies(service: &Service) {
     for replica in service.replicas() {
         let blobs = service.replica_directory(replica).join("ledger/blobs");
         let entries = [fs::read_dir(&blobs), fs::read_dir(blobs.join("packs"))];

@@ -1,8 +1,7 @@
 """Counts POSTs in memory, and saves the count only on SIGTERM.
 
-While the directory FAULTS holds the file `full` or `full-REPLICA`, the save fails, and the attempt
-is noted in `failures-REPLICA`. With `stubborn` the app saves after each request, and ignores
-SIGTERM. Each response has a random number, which depends on where the app was last started.
+While the directory FAULTS holds the file `full`, the save fails, and the attempt is noted in
+`failures-REPLICA`. Each response has a random number, which depends on the app's last start.
 """
 
 import os
@@ -16,7 +15,6 @@ FAULTS = Path(os.environ["FAULTS"])
 REPLICA = os.environ.get("BYZANTINE_REPLICA", "")
 SAVED = Path("count")
 STATE = {"count": int(SAVED.read_text()) if SAVED.exists() else 0}
-STUBBORN = (FAULTS / "stubborn").exists()
 
 
 class Counter(BaseHTTPRequestHandler):
@@ -31,8 +29,6 @@ class Counter(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["content-length"]))
         STATE["count"] += 1
-        if STUBBORN:
-            SAVED.write_text(str(STATE["count"]))
         self.do_GET()
 
     def log_message(self, format: str, *args: object) -> None:
@@ -40,7 +36,7 @@ class Counter(BaseHTTPRequestHandler):
 
 
 def shut_down(number: int, frame: FrameType | None) -> None:
-    if (FAULTS / "full").exists() or (FAULTS / f"full-{REPLICA}").exists():
+    if (FAULTS / "full").exists():
         with (FAULTS / f"failures-{REPLICA}").open("a") as failures:
             failures.write("x")
         os._exit(1)
@@ -48,5 +44,5 @@ def shut_down(number: int, frame: FrameType | None) -> None:
     os._exit(0)
 
 
-signal.signal(signal.SIGTERM, signal.SIG_IGN if STUBBORN else shut_down)
+signal.signal(signal.SIGTERM, shut_down)
 HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Counter).serve_forever()

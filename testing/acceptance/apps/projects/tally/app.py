@@ -3,9 +3,8 @@
 The row count is also kept in memory and saved only at a clean shutdown, and row ids come from a
 generator that is seeded at the start. Both go wrong unless restart points and replays are exact.
 
-With MARKS set, a file in that directory exists from SIGTERM until the next process listens, and
-the shutdown waits while the file `hold` is there. With LOG set, each process appends its id to
-`app.log`, which then differs between the replicas.
+With MARKS set, a file in that directory exists from SIGTERM until the next process listens.
+With LOG set, each process appends its id to `app.log`, which then differs between the replicas.
 """
 
 import json
@@ -54,8 +53,6 @@ class Rows(BaseHTTPRequestHandler):
 def shut_down(number: int, frame: FrameType | None) -> None:
     MARK.touch()
     time.sleep(0.05)
-    while MARK.with_name("hold").exists():
-        time.sleep(0.05)
     SAVED.write_text(json.dumps({**STATE, "stopped": time.time(), "token": os.urandom(4).hex()}))
     DATABASE.close()
     os._exit(0)
