@@ -2,9 +2,10 @@
 
 use byzantine_harness::eventually::until;
 use byzantine_proof::Digest;
+use byzantine_recovery::Order;
 use byzantine_scripted::Service;
 use byzantine_status::{DirectoryStatus, KeptFiles, PointStatus, Status};
-use byzantine_store::point_orders::{FilesApproval, FilesRequest, SnapshotRequest};
+use byzantine_store::orders::Orders;
 
 /// The first report of a replica that is as expected.
 pub(crate) async fn reports(
@@ -52,22 +53,21 @@ pub(crate) async fn caught_up(service: &Service) {
 pub(crate) async fn take_snapshot(service: &Service) {
     let call = points(&service.status(0).await.unwrap()).unwrap().last_call;
     for replica in service.replicas() {
-        request_snapshot(service, replica, call);
+        give(service, replica, Order::Snapshot(call));
     }
     for replica in service.replicas() {
         snapshots(service, replica, |own| own.certified_ordinal >= Some(call)).await;
     }
 }
 
-fn request_snapshot(service: &Service, replica: u8, covering: u64) {
+fn give(service: &Service, replica: u8, order: Order) {
     let data = service.config(replica).data;
-    SnapshotRequest::of(&data).make(covering).unwrap();
+    Orders::of(&data).give(order).unwrap();
 }
 
 /// Asks a replica to stop its serving app, and to keep the files.
 pub(crate) fn request_files(service: &Service, replica: u8) {
-    let data = service.config(replica).data;
-    FilesRequest::of(&data).make().unwrap();
+    give(service, replica, Order::Stop);
 }
 
 /// Approves these files on every replica.
@@ -91,7 +91,11 @@ pub(crate) fn approve_on(
     finished: u64,
     accepts_loss: bool,
 ) {
-    let approval = FilesApproval::of(&service.config(replica).data);
     let digest = Digest::from_hex(digest).unwrap();
-    approval.give(digest, finished, accepts_loss).unwrap();
+    let order = Order::Files {
+        digest,
+        finished,
+        accepts_loss,
+    };
+    give(service, replica, order);
 }
