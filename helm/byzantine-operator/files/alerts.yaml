@@ -82,7 +82,7 @@ groups:
           quantile by (namespace, byzantine_dev_service) (0.5, byzantine_peers_connected) + 1
             - sum by (namespace, byzantine_dev_service) (
                 byzantine_condition{condition="impaired"} == 1 or ignoring (condition) byzantine_peers_connected * 0)
-            <= max by (namespace, byzantine_dev_service) (
+            <= quantile by (namespace, byzantine_dev_service) (0.5,
                  count by (namespace, byzantine_dev_service, pod) (byzantine_divergences_total))
              - quantile by (namespace, byzantine_dev_service) (0.5, byzantine_fault_tolerance)
           unless quantile by (namespace, byzantine_dev_service) (0.5, byzantine_fault_tolerance) == 0
@@ -96,7 +96,7 @@ groups:
       - alert: ByzantineReplicaUnreachable
         expr: |
           quantile by (namespace, byzantine_dev_service) (0.5, byzantine_peers_connected) + 1
-            < max by (namespace, byzantine_dev_service) (
+            < quantile by (namespace, byzantine_dev_service) (0.5,
                 count by (namespace, byzantine_dev_service, pod) (byzantine_divergences_total))
         for: 5m
         labels: {severity: warning}
