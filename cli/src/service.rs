@@ -2,12 +2,12 @@
 
 pub(crate) mod activity;
 pub(crate) mod admin;
-pub(crate) mod availability;
 pub(crate) mod backup_socket;
 pub(crate) mod data;
 pub(crate) mod error;
 pub(crate) mod last_copies;
 pub(crate) mod local_policy;
+pub(crate) mod lost_files;
 pub(crate) mod membership;
 pub(crate) mod outbound_advice;
 pub(crate) mod projects;

@@ -14,6 +14,5 @@ pub mod observed;
 pub(crate) mod pod;
 pub mod record;
 pub(crate) mod revisions;
-pub mod sidecar_status;
 pub(crate) mod sidecars;
 pub(crate) mod sizes;

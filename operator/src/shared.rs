@@ -4,6 +4,7 @@ pub(crate) mod containers;
 pub(crate) mod digest;
 pub(crate) mod lock;
 pub mod object;
+pub(crate) mod quotation;
 pub mod settings;
 
 pub(crate) use byzantine_resource::claim_names;

@@ -21,6 +21,7 @@ pub(crate) mod upgrade;
 use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_proof::Configuration;
+use byzantine_status::EnrolmentState;
 
 use crate::crd::Status;
 use crate::crd::upgrade::UpgradeStatus;
@@ -28,7 +29,6 @@ use crate::observe::membership::Pinned;
 use crate::observe::observed::Observed;
 use crate::observe::pod::{PodView, Trouble};
 use crate::observe::revisions::Revisions;
-use crate::observe::sidecar_status::Report;
 use crate::observe::sizes::Sizes;
 use crate::render::{Revision, Subject};
 use crate::shared::claim_names::{ClaimNames, mounted_ledger};
@@ -141,15 +141,18 @@ impl<'a> Situation<'a> {
     /// Whether a replica's sidecar says that it only follows the members.
     pub(crate) fn is_guest(&self, ordinal: u32) -> bool {
         let report = self.observed.reports.get(&ordinal);
-        report.is_some_and(Report::is_guest)
+        report.is_some_and(|report| !report.is_member())
     }
 
     /// Whether a replica cannot take part until a reconfiguration admits it.
     pub(crate) fn is_outside(&self, ordinal: u32) -> bool {
+        use EnrolmentState::{ForeignVolume, KeysLost, Refused};
         let report = self.observed.reports.get(&ordinal);
+        let enrolment = report.and_then(|report| Some(report.enrolment.as_ref()?.state));
         self.pinned.membership.is_some()
             && (ordinal >= self.sizes.replicas
-                || report.is_some_and(Report::is_outside)
+                || self.is_guest(ordinal)
+                || matches!(enrolment, Some(Refused | KeysLost | ForeignVolume))
                 || !self.is_remote(ordinal) && claims::ledger_is_lost(self, ordinal))
     }
 

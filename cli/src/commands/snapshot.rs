@@ -11,6 +11,7 @@ use progress::{Goal, Progress};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::{Kubectl, failure};
+use crate::service::admin;
 use crate::service::error::ServiceError;
 use crate::service::target::{Order, Replicas, ServiceArguments};
 
@@ -60,7 +61,9 @@ pub(crate) async fn execute(arguments: SnapshotArguments) -> Result<ExitCode, Cl
 /// Takes a snapshot before apps are stopped where the log has no restart point. They are rebuilt by
 /// replay afterwards, which can give other files, and only the later requests then need one.
 pub(crate) async fn take_as_precaution(replicas: &Replicas) {
-    let statuses = replicas.ask("/status").await.unwrap_or_default();
+    let statuses = admin::reports(replicas, "/status")
+        .await
+        .unwrap_or_default();
     // Whatever else is wrong with the service, the caller finds out.
     let Ok(goal) = Goal::of(&statuses, &replicas.words) else {
         return;
@@ -82,7 +85,7 @@ pub(crate) async fn take_as_precaution(replicas: &Replicas) {
 
 /// Returns the last call so far, once a certified snapshot has it. Progress goes to standard error.
 pub(crate) async fn take(replicas: &Replicas, timeout: Duration) -> Result<u64, CliError> {
-    let statuses = replicas.ask("/status").await;
+    let statuses = admin::reports(replicas, "/status").await;
     let statuses = statuses.map_err(|attempts| ServiceError::NoReplica { attempts })?;
     let goal = Goal::of(&statuses, &replicas.words)?;
     match goal.progress(&statuses) {
@@ -107,7 +110,9 @@ async fn wait(replicas: &Replicas, goal: &Goal<'_>, timeout: Duration) -> Result
     let (began, mut shown, mut differing) = (Instant::now(), String::new(), None);
     loop {
         // A sidecar may be restarting.
-        let statuses = replicas.ask("/status").await.unwrap_or_default();
+        let statuses = admin::reports(replicas, "/status")
+            .await
+            .unwrap_or_default();
         match goal.progress(&statuses) {
             Progress::Certified => return Ok(()),
             Progress::Failed(error) => return Err(error),

@@ -28,22 +28,21 @@ use std::time::Duration;
 use byzantine_cli_base::files::paths::ReplicaDirectory;
 use byzantine_cli_base::output::instant::now_ms;
 use byzantine_cli_base::output::{self, OutputFormat};
-use byzantine_status::{EXCERPTS_FILE, Status};
+use byzantine_status::{EXCERPTS_FILE, Reports, Status};
 use clap::Args;
 use http::Uri;
 use page::Page;
 use serde_json::{Value, json};
-use verdict::Verdict;
 
 use crate::client::http_client::{HttpClient, parse_url};
 use crate::error::{CliError, CommandError};
 use crate::kubernetes::error::ClusterError;
 use crate::kubernetes::kubectl::{Kubectl, resource};
 use crate::service::activity::has_no_sidecar;
-use crate::service::admin::ask;
-use crate::service::availability::faults_left;
+use crate::service::admin::{ask, recorded_size};
 use crate::service::data::{self, ServiceRecord};
 use crate::service::last_copies;
+use crate::service::lost_files::Loss;
 use crate::service::target::data_words;
 use crate::signals;
 
@@ -99,19 +98,26 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
     let named: Vec<String> = addresses.iter().map(Uri::to_string).collect();
     loop {
         let mut answers = ask(&client, &addresses, ANSWER_TIMEOUT).await;
-        if let Some(directory) = &directory {
-            check_against(directory, &mut answers);
-        }
+        let mut losses = Vec::new();
+        let answers = match &directory {
+            Some(directory) => {
+                check_against(directory, &mut answers);
+                losses.extend((0..answers.len()).filter_map(|number| Loss::of(directory, number)));
+                Reports::new(recorded_size(directory), answers.into_iter().enumerate())
+            }
+            None => Reports::of_addresses(answers),
+        };
         let convictions = convictions::of(&answers, directory.as_deref());
         let page = Page {
             addresses: &named,
             answers: &answers,
             convictions: &convictions,
+            losses: &losses,
             operator: operator::Report::default(),
             service: &service_words(&arguments),
             now_ms: now_ms(),
         };
-        if answers.iter().all(Option::is_none) && !arguments.watch {
+        if answers.present().next().is_none() && !arguments.watch {
             let attempts = format!("  {}", named.join("\n  "));
             return Err(NoStatus { attempts }.into());
         }
@@ -120,7 +126,7 @@ pub(crate) async fn execute(arguments: StatusArguments) -> Result<ExitCode, CliE
             OutputFormat::Text => print(&arguments, &page),
         }
         if !arguments.watch {
-            return Ok(Verdict::of(&answers).exit_code());
+            return Ok(verdict::exit_code(&answers));
         }
         if output::is_lost() {
             return Ok(ExitCode::SUCCESS);
@@ -138,6 +144,7 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
             addresses: &survey.pods,
             answers: &survey.answers,
             convictions: &convictions::of(&survey.answers, None),
+            losses: &[],
             operator: operator::Report {
                 conditions: &survey.resource.conditions,
                 members: &survey.resource.members,
@@ -160,7 +167,7 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
                 return Ok(ExitCode::SUCCESS);
             }
             tokio::time::sleep(PERIOD).await;
-        } else if survey.answers.iter().all(Option::is_none) {
+        } else if survey.answers.present().next().is_none() {
             return Err(ClusterError::NoStatus {
                 why: "no replica responds".to_owned(),
                 next: "see the operator's report above; if it shows ready pods, check that you \
@@ -168,7 +175,7 @@ async fn on_kubernetes(arguments: &StatusArguments, name: &str) -> Result<ExitCo
             }
             .into());
         } else {
-            return Ok(Verdict::of(&survey.answers).exit_code());
+            return Ok(verdict::exit_code(&survey.answers));
         }
     }
 }
@@ -223,18 +230,18 @@ fn service_words(arguments: &StatusArguments) -> String {
 }
 
 fn as_json(page: &Page<'_>) -> Value {
-    let replicas = page.addresses.iter().zip(page.answers);
-    let replica = |(address, answer)| json!({"admin": address, "status": answer});
+    let replicas = page.addresses.iter().zip(page.answers.asked());
+    let replica = |(address, (_, answer))| json!({"admin": address, "status": answer});
     let replicas: Vec<Value> = replicas.map(replica).collect();
     let mut document = json!({
-        "state": Verdict::of(page.answers), "faultsLeft": faults_left(page.answers),
+        "state": page.answers.verdict(), "faultsLeft": page.answers.faults_left(),
         "replicas": replicas, "convictions": page.convictions,
         "doNotRestart": last_copies::replicas(page.answers),
         "oldestData": held_data::Oldest::of(page.answers, page.now_ms),
         "differences": differences::Agreed::of(page.answers),
     });
     let is_calling = |it: &Status| it.calling.is_some() || !it.outcalls.is_empty();
-    if page.answers.iter().flatten().any(is_calling) {
+    if page.answers.present().any(is_calling) {
         document["outcalls"] = outcalls::as_json(page.answers);
     }
     document

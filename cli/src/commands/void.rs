@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use byzantine_cli_base::output;
 use byzantine_cli_base::output::prompt;
 use byzantine_recovery::Position;
-use byzantine_status::{BlockingRequest, RecordedOutcall, Remedy, VoidStatus};
+use byzantine_status::{BlockingRequest, RecordedOutcall, Remedy, Reports, VoidStatus};
 use clap::Args;
 
 use crate::error::{CliError, CommandError};
@@ -71,8 +71,8 @@ pub(crate) async fn execute(arguments: VoidArguments) -> Result<ExitCode, CliErr
         confirm(request, summary)?;
     }
     let has_stopped = |number| {
-        let mut reports = replicas.numbers().zip(&statuses);
-        reports.any(|(it, status)| it == number && blocking(status.as_ref(), request).is_some())
+        let mut reports = statuses.asked();
+        reports.any(|(it, status)| it == number && blocking(status, request).is_some())
     };
     replicas.give(Order::Void(request), has_stopped).await?;
     wait(&replicas, request, arguments.timeout).await?;
@@ -84,16 +84,9 @@ pub(crate) async fn execute(arguments: VoidArguments) -> Result<ExitCode, CliErr
 }
 
 /// Returns the request's method and path, if a quorum may vote for voiding it.
-fn check(statuses: &[Option<VoidStatus>], request: Position) -> Result<&str, CliError> {
-    let reports = || statuses.iter().flatten();
-    let stopped = || reports().filter_map(|it| Some((it, blocking(Some(it), request)?)));
-    // A faulty replica must not choose what the administrator confirms.
-    let support = |(status, blocker): &(&VoidStatus, &BlockingRequest)| {
-        let claim = (status.members, status.quorum, &blocker.summary);
-        let agreeing = stopped().filter(|it| (it.0.members, it.0.quorum, &it.1.summary) == claim);
-        agreeing.count()
-    };
-    let Some((status, blocker)) = stopped().max_by_key(support) else {
+fn check(statuses: &Reports<VoidStatus>, request: Position) -> Result<&str, CliError> {
+    let count = statuses.count(|report| blocking(Some(report), request).is_some());
+    if count == 0 {
         let next = match other_blocker(statuses, request) {
             Some(other) => format!("check the number: a replay has stopped at {other}"),
             None => {
@@ -101,7 +94,8 @@ fn check(statuses: &[Option<VoidStatus>], request: Position) -> Result<&str, Cli
                     .to_owned()
             }
         };
-        let mut records = reports()
+        let mut records = statuses
+            .present()
             .flat_map(|it| &it.blocked_by)
             .flat_map(|it| &it.records);
         let why = if records.any(|record| record.position == request) {
@@ -110,30 +104,32 @@ fn check(statuses: &[Option<VoidStatus>], request: Position) -> Result<&str, Cli
             format!("no replay has stopped at request {request}")
         };
         return Err(refusal(why, next));
-    };
-    let (count, quorum) = (stopped().count(), status.quorum);
-    let of_others = status.members.saturating_sub(statuses.len());
-    if count + of_others < quorum {
+    }
+    let quorum = statuses.size().quorum();
+    let of_others = statuses
+        .size()
+        .members()
+        .saturating_sub(statuses.asked().len());
+    // A faulty replica must not choose what the administrator confirms.
+    let summary = statuses.claimed(|report| Some(&blocking(Some(report), request)?.summary));
+    let Some((summary, _)) = summary.filter(|_| count + of_others >= quorum) else {
         let why = format!("{quorum} replicas must have stopped at request {request}, not {count}");
         let next = "wait for the other replays; if those succeed, the write can stay, and the \
                     stopped replicas need the others' app or a snapshot";
         return Err(refusal(why, next));
-    }
-    Ok(&blocker.summary)
+    };
+    Ok(summary)
 }
 
-async fn ask(replicas: &Replicas) -> Result<Vec<Option<VoidStatus>>, CliError> {
-    let statuses = replicas.ask("/voids").await;
+async fn ask(replicas: &Replicas) -> Result<Reports<VoidStatus>, CliError> {
+    let statuses = admin::reports(replicas, "/voids").await;
     Ok(statuses.map_err(|attempts| NoVoidStatus { attempts })?)
 }
 
-/// The outcall records of the request, as most of the stopped replicas list them.
-fn records(statuses: &[Option<VoidStatus>], request: Position) -> &[RecordedOutcall] {
-    let lists = statuses
-        .iter()
-        .filter_map(|it| Some(&blocking(it.as_ref(), request)?.records[..]));
-    let support = |list: &&[RecordedOutcall]| lists.clone().filter(|it| it == list).count();
-    lists.clone().max_by_key(support).unwrap_or_default()
+/// The outcall records of the request, as enough of the stopped replicas list them.
+fn records(statuses: &Reports<VoidStatus>, request: Position) -> &[RecordedOutcall] {
+    let agreed = statuses.claimed(|report| Some(&blocking(Some(report), request)?.records[..]));
+    agreed.map_or_default(|(records, _)| records)
 }
 
 fn warn_of_outcalls(records: &[RecordedOutcall]) {
@@ -148,8 +144,10 @@ fn warn_of_outcalls(records: &[RecordedOutcall]) {
 }
 
 async fn warn_of_better_way(replicas: &Replicas) {
-    let statuses = replicas.ask("/status").await.unwrap_or_default();
-    if let Some((remedy, _)) = admin::remedy(&statuses).filter(|it| it.0 != Remedy::NoCopy) {
+    let statuses: Reports = admin::reports(replicas, "/status")
+        .await
+        .unwrap_or_default();
+    if let Some((remedy, _)) = statuses.remedy().filter(|it| it.0 != Remedy::NoCopy) {
         output::warn(format_args!(
             "the service may be able to continue without giving up a write\n  next: {}",
             remedy.next_step(&replicas.words)
@@ -181,10 +179,9 @@ async fn wait(
         if is_void(&statuses, request) {
             return Ok(());
         }
-        let reports = statuses.iter().flatten();
-        let votes = reports.filter_map(|it| Some((blocking(Some(it), request)?, it.quorum)));
-        let votes = votes.map(|(it, quorum)| (it.votes.len(), quorum)).max();
-        if let Some((count, quorum)) = votes.filter(|_| votes != shown) {
+        let votes = statuses.reached(|report| Some(blocking(Some(report), request)?.votes.len()));
+        if let Some(count) = votes.filter(|_| votes != shown) {
+            let quorum = statuses.size().quorum();
             output::print(format_args!("{count} of {quorum} votes"));
             shown = votes;
         }
@@ -199,20 +196,14 @@ async fn wait(
 }
 
 /// Another request at which a replay has stopped.
-fn other_blocker(statuses: &[Option<VoidStatus>], request: Position) -> Option<Position> {
-    let blockers = statuses.iter().flatten().flat_map(|it| &it.blocked_by);
+fn other_blocker(statuses: &Reports<VoidStatus>, request: Position) -> Option<Position> {
+    let blockers = statuses.present().flat_map(|it| &it.blocked_by);
     let mut stopped = blockers.filter_map(|it| it.request.parse().ok());
     stopped.find(|it| *it != request)
 }
 
-fn is_void(statuses: &[Option<VoidStatus>], request: Position) -> bool {
-    most(statuses, |it| it.void.contains(&request.to_string()))
-}
-
-/// Whether most of the replicas that respond say so, which one faulty replica cannot pretend.
-fn most(statuses: &[Option<VoidStatus>], says: impl Fn(&VoidStatus) -> bool) -> bool {
-    let reports = statuses.iter().flatten();
-    reports.clone().filter(|it| says(it)).count() * 2 > reports.count()
+fn is_void(statuses: &Reports<VoidStatus>, request: Position) -> bool {
+    statuses.is_said(|report| report.void.contains(&request.to_string()))
 }
 
 fn blocking(status: Option<&VoidStatus>, request: Position) -> Option<&BlockingRequest> {

@@ -11,7 +11,7 @@ pub(crate) enum ReconfigurationError {
     #[error("cannot reconfigure: {0}")]
     Succession(SuccessionError),
     #[error(
-        "no sidecar gives its configuration at {attempts}\n  next: start the service; only a \
+        "too few sidecars give the same configuration at {attempts}\n  next: start the service; only a \
          running one can be reconfigured"
     )]
     NoConfiguration { attempts: String },

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use byzantine_proof::{Change, Configuration, OutcallsError};
 use byzantine_resource::Schedule;
-use byzantine_status::Status;
+use byzantine_status::{Document, GroupSize, Reports, Status};
 use futures_util::future::join_all;
 
 use super::error::ReconfigurationError;
@@ -37,20 +37,39 @@ pub(crate) fn invalid_outcalls(error: &OutcallsError) -> CliError {
     }
 }
 
-/// The newest configuration at these admin addresses.
+/// The page `/configuration`.
+struct Reported(Configuration);
+
+impl Document for Reported {
+    fn author(&self) -> Option<usize> {
+        None
+    }
+
+    fn size(&self) -> Option<GroupSize> {
+        GroupSize::new(self.0.membership().n(), self.0.membership().f())
+    }
+
+    fn is_of_member(&self) -> bool {
+        true
+    }
+}
+
+/// The newest configuration on which enough of these admin addresses agree.
 pub(crate) async fn fetch_configuration(admins: &[String]) -> Result<Configuration, CliError> {
     let page =
         |admin: &String| parse_url(&format!("{}/configuration", admin.trim_end_matches('/')));
     let pages: Vec<_> = admins.iter().map(page).collect::<Result<_, _>>()?;
     let client = HttpClient::of(pages.iter())?;
     let responses = join_all(pages.iter().map(|it| client.get(it, ANSWER_TIMEOUT))).await;
-    let mut found = Vec::new();
-    for response in responses.into_iter().flatten() {
-        found.extend(Configuration::parse(&String::from_utf8_lossy(
-            response.body(),
-        )));
-    }
-    let newest = found.into_iter().max_by_key(Configuration::number);
+    let found = responses.into_iter().map(|response| {
+        let parsed = Configuration::parse(&String::from_utf8_lossy(response.ok()?.body()));
+        parsed.ok().map(Reported)
+    });
+    let reports = Reports::of_addresses(found.collect());
+    let agreed = reports.named(|Reported(one)| [(one.number(), one.to_text())]);
+    let newest = agreed
+        .last()
+        .and_then(|(_, text)| Configuration::parse(text).ok());
     newest.ok_or_else(|| {
         ReconfigurationError::NoConfiguration {
             attempts: admins.join(", "),

@@ -1,13 +1,18 @@
 //! Reads the replicas' status from their admin ports, and summarizes it.
 
+use std::path::Path;
 use std::time::Duration;
 
 use byzantine_proof::{Outcalls, PublicKey};
-use byzantine_status::{Cause, PointStatus, Remedy, Status, SuccessorStatus, without_advice};
+use byzantine_status::{
+    Cause, Document, GroupSize, Remedy, Reports, Status, SuccessorStatus, without_advice,
+};
 use futures_util::future::join_all;
 use http::Uri;
 use serde::de::DeserializeOwned;
 
+use super::data::ServiceRecord;
+use super::target::Replicas;
 use crate::client::http_client::{HttpClient, document};
 
 /// Asks all at the same time; `None` where nothing readable came in time.
@@ -20,68 +25,50 @@ pub(crate) async fn ask<T: DeserializeOwned>(
     join_all(addresses.iter().map(ask)).await
 }
 
-/// What the causes of most replicas say, and of how many, if those are more than f.
-pub(crate) fn claimed<C: Copy + Eq>(
-    answers: &[Option<Status>],
+/// Reads a page of all of an administrator's replicas. If none responds, the error lists the attempts.
+pub(crate) async fn reports<D: Document + DeserializeOwned>(
+    replicas: &Replicas,
+    page: &str,
+) -> Result<Reports<D>, String> {
+    let answers = replicas.ask(page).await?;
+    let size = replicas.directory.as_deref().and_then(recorded_size);
+    Ok(Reports::new(size, replicas.numbers().zip(answers)))
+}
+
+/// The size of the service in a data directory of `byz run`.
+pub(crate) fn recorded_size(directory: &Path) -> Option<GroupSize> {
+    let identity = ServiceRecord::read(directory).ok()?.identity;
+    GroupSize::new(identity.replicas, identity.fault_tolerance)
+}
+
+/// What the causes of most members say, and of how many, if those are enough.
+pub(crate) fn common_cause<C: Ord>(
+    reports: &Reports,
     claim: impl Fn(&Cause) -> Option<C>,
 ) -> Option<(C, usize)> {
-    let reports = || answers.iter().flatten();
-    let claims = reports().filter_map(|it| it.causes().iter().find_map(&claim));
-    let claims: Vec<C> = claims.collect();
-    let support = |claim: &C| (*claim, claims.iter().filter(|it| *it == claim).count());
-    let most = claims.iter().map(support).max_by_key(|(_, count)| *count)?;
-    (most.1 > reports().map(|it| it.fault_tolerance).max()?).then_some(most)
+    let (cause, by) = reports.claimed(|report| report.causes().iter().find_map(&claim))?;
+    Some((cause, by.len()))
 }
 
-/// The settings for outcalls that most replicas report, if a faulty one cannot have made them up.
-pub(crate) fn agreed_outcalls(answers: &[Option<Status>]) -> Option<Outcalls> {
-    let claims = || {
-        answers
-            .iter()
-            .flatten()
-            .filter_map(|it| it.calling.as_ref())
-    };
-    let supported = claims().map(|claim| (claim, claims().filter(|it| *it == claim).count()));
-    let (most, support) = supported.max_by_key(|it| it.1)?;
-    let it = (support >= witnesses(answers)).then(|| most.clone())?;
-    Outcalls::new(
-        PublicKey::from_base64(&it.relay_key).ok()?,
-        it.paths,
-        it.upstreams,
-    )
-    .ok()
+/// The settings for outcalls on which enough members agree.
+pub(crate) fn agreed_outcalls(reports: &Reports) -> Option<Outcalls> {
+    let ((relay, paths, upstreams), _) = reports.claimed(|report| {
+        let calling = report.calling.as_ref()?;
+        Some((&calling.relay_key, &calling.paths, &calling.upstreams))
+    })?;
+    let relay = PublicKey::from_base64(relay).ok()?;
+    Outcalls::new(relay, paths.clone(), upstreams.clone()).ok()
 }
 
-/// The middle one of the numbers that the replicas report, which a minority cannot choose.
-pub(crate) fn median(statuses: &[Option<Status>], number: fn(&Status) -> usize) -> usize {
-    let mut numbers: Vec<usize> = statuses.iter().flatten().map(number).collect();
-    numbers.sort_unstable();
-    numbers.get(numbers.len() / 2).copied().unwrap_or(0)
-}
-
-/// f+1, or the number of replicas that have responded if that is less.
-pub(crate) fn witnesses(statuses: &[Option<Status>]) -> usize {
-    let weak_quorum = median(statuses, |it| it.fault_tolerance).saturating_add(1);
-    weak_quorum.min(statuses.iter().flatten().count())
-}
-
-/// What a member of a `Directory` service says about restart points and kept files.
-pub(crate) fn points(status: &Status) -> Option<&PointStatus> {
-    status.directory.as_ref()?.points.as_ref()
-}
-
-/// The way on that most replicas whose replay differs report, and how many do.
-pub(crate) fn remedy(statuses: &[Option<Status>]) -> Option<(Remedy, usize)> {
-    let reports = statuses.iter().flatten();
-    let remedies: Vec<Remedy> = reports.filter_map(|it| points(it)?.remedy).collect();
-    Remedy::most_reported(&remedies)
+/// Whether enough members say that the app's state type is not `Directory`.
+pub(crate) fn has_no_directory(reports: &Reports) -> bool {
+    reports.is_said(|report| !["Directory", ""].contains(&report.app.state.as_str()))
 }
 
 /// The next step for replays that differ. Only f+1 replicas can advise giving up writes.
-pub(crate) fn remedy_advice(statuses: &[Option<Status>], service: &str) -> Option<String> {
-    let (remedy, count) = remedy(statuses)?;
-    let is_last_resort =
-        remedy == Remedy::NoCopy && count > median(statuses, |it| it.fault_tolerance);
+pub(crate) fn remedy_advice(reports: &Reports, service: &str) -> Option<String> {
+    let (remedy, count) = reports.remedy()?;
+    let is_last_resort = remedy == Remedy::NoCopy && count > reports.size().faults();
     let report = match is_last_resort {
         true if service.starts_with(" --data") => format!("`byz run{service} --replay report`"),
         true => "the setting app.state.replay: Report".to_owned(),
@@ -95,7 +82,7 @@ pub(crate) fn remedy_advice(statuses: &[Option<Status>], service: &str) -> Optio
 
 /// Why a replay has stopped. Where the replica has a remedy, that takes the place of its own advice.
 pub(crate) fn mismatch(status: &Status) -> &str {
-    match points(status).and_then(|it| it.remedy) {
+    match status.remedy() {
         Some(_) => without_advice(&status.app.detail),
         None => &status.app.detail,
     }
@@ -107,11 +94,11 @@ pub(crate) fn serves(status: &Status) -> bool {
 }
 
 /// The next step if more than f replicas wait for the body of a request.
-pub(crate) fn lost_body_advice(answers: &[Option<Status>]) -> Option<&'static str> {
+pub(crate) fn lost_body_advice(answers: &Reports) -> Option<&'static str> {
     let advice = "start any missing replica. If none has the body that the others wait for, restore it\n  \
          from a backup: see docs/operations/backup-and-recovery.md#restore-a-large-body";
     let waits = |it: &Cause| matches!(it, Cause::AwaitsBody { .. }).then_some(advice);
-    Some(claimed(answers, waits)?.0)
+    Some(common_cause(answers, waits)?.0)
 }
 
 /// Such as `2 of 3 approvals`. A replica counts them only once it approves, so until then this says

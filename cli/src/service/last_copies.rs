@@ -1,14 +1,14 @@
 //! The running `Memory` apps are the last copies of the state while a replica's replay differs.
 
-use byzantine_status::Status;
+use byzantine_status::{Reports, Status};
 
 /// What to do while there are last copies.
 pub(crate) const NEXT_STEP: &str = "save the data through the app's own requests; then correct the \
     cause, and restart only the replica whose replay differs, until it is ready";
 
 /// The replicas that must not be restarted. Each replica speaks only for its own replay.
-pub(crate) fn replicas(statuses: &[Option<Status>]) -> Vec<u8> {
-    let serving = || statuses.iter().flatten().filter(|it| has_memory_app(it));
+pub(crate) fn replicas(statuses: &Reports) -> Vec<u8> {
+    let serving = || statuses.present().filter(|it| has_memory_app(it));
     if !serving().any(|it| it.app.replay_mismatch) {
         return Vec::new();
     }
@@ -17,12 +17,12 @@ pub(crate) fn replicas(statuses: &[Option<Status>]) -> Vec<u8> {
 }
 
 /// The warning about them with its next step, if there are any.
-pub(crate) fn warning(statuses: &[Option<Status>]) -> Option<String> {
+pub(crate) fn warning(statuses: &Reports) -> Option<String> {
     danger(statuses).map(|it| format!("{it}\n  next: {NEXT_STEP}"))
 }
 
 /// What must not be done to them, and why.
-pub(crate) fn danger(statuses: &[Option<Status>]) -> Option<String> {
+pub(crate) fn danger(statuses: &Reports) -> Option<String> {
     let names: Vec<String> = replicas(statuses).iter().map(u8::to_string).collect();
     let plural = if names.len() == 1 { "" } else { "s" };
     (!names.is_empty()).then(|| {
@@ -65,9 +65,16 @@ mod tests {
 
     #[test]
     fn only_running_memory_apps_beside_a_differing_replay_are_named() {
-        assert_eq!(replicas(&statuses("Memory", "+!.+")), [0, 3]);
+        assert_eq!(
+            replicas(&Reports::of_addresses(statuses("Memory", "+!.+"))),
+            [0, 3]
+        );
         for (state, all) in [("Memory", "++.+"), ("Memory", "!!!!"), ("Durable", "+!++")] {
-            assert_eq!(warning(&statuses(state, all)), None, "{state} {all}");
+            assert_eq!(
+                warning(&Reports::of_addresses(statuses(state, all))),
+                None,
+                "{state} {all}"
+            );
         }
     }
 
@@ -80,6 +87,6 @@ mod tests {
             label: "v2".to_owned(),
             ..AppVersionStatus::default()
         });
-        assert_eq!(warning(&all), None);
+        assert_eq!(warning(&Reports::of_addresses(all)), None);
     }
 }

@@ -121,7 +121,96 @@ fn a_warning_of_all_replicas_is_printed_once() {
         report
     });
     assert_eq!(text.matches("unorderedPaths").count(), 1, "{text}");
-    assert_eq!(text.matches("byz doctor").count(), 1, "{text}");
+    assert!(steps(&text).is_empty(), "{text}");
+}
+
+#[test]
+fn a_setting_that_the_owner_chose_is_no_next_step_but_verbose_has_its_advice() {
+    let latest = byzantine_behavior::LATEST;
+    let warning = json!({"warnings": [byzantine_config::UNORDERED_PATHS_WARNING]});
+    let calling = |library: u32, refuses: bool| {
+        let destinations = json!([{"address": "pay.example:443", "allowed": 1}]);
+        let outbound = json!({"refusesDirect": refuses, "destinations": destinations});
+        json!({"library": library, "outbound": outbound})
+    };
+    for (setting, is_chosen, advice) in [
+        (warning, true, "byz doctor"),
+        (calling(latest, false), true, "spec.outbound.upstreams"),
+        (calling(latest, true), false, "spec.outbound.upstreams"),
+        // This library allows the connections without being asked to.
+        (calling(2, false), false, "spec.outbound.upstreams"),
+    ] {
+        let report = |status: &mut Status| {
+            let mut report = json!(status);
+            merge(&mut report, &setting);
+            report
+        };
+        let (short, long) = (whole_status(0, report), status_with(" -v", 0, report));
+        assert_eq!(steps(&short).is_empty(), is_chosen, "{short}");
+        assert!(long.contains(advice), "{long}");
+    }
+}
+
+#[test]
+fn one_report_of_a_later_configuration_decides_nothing() {
+    let later = |paused: Value| {
+        json!({"number": 1, "digest": "00", "epoch": 0, "app": "initial", "start": 0,
+            "member": true, "pausedFor": paused})
+    };
+    let larger = json!({"configuration": later(Value::Null), "members": 7, "quorum": 5});
+    let paused = json!({"configuration": later(json!("v2"))});
+    for (lie, code, verdict) in [
+        (larger, 0, ": serving\n"),
+        (paused, 1, ": NO QUORUM of apps"),
+    ] {
+        let text = whole_status(code, |status| {
+            status.ready = code == 0;
+            status.causes = (code == 1).then(|| vec![byzantine_status::Cause::AppDown]);
+            let mut report = json!(status);
+            if status.replica == 3 {
+                merge(&mut report, &lie);
+            }
+            report
+        });
+        assert!(text.starts_with(verdict), "{text}");
+        assert!(text.contains(" of 4 replicas ready, 3 needed"), "{text}");
+    }
+}
+
+#[test]
+fn a_recovery_comes_second_while_one_replica_has_what_the_others_wait_for() {
+    for (settled, step) in [(0, "next: keep the"), (9, "next: wait while the others")] {
+        let text = status(1, |status| {
+            if status.replica == 3 {
+                status.settled_sequence = settled;
+            } else {
+                status.causes = Some(vec![byzantine_status::Cause::VotesLost { until: Some(9) }]);
+            }
+        });
+        assert!(steps(&text)[0].starts_with(step), "{text}");
+    }
+}
+
+#[test]
+fn a_schedule_fails_if_enough_replicas_report_that_of_its_last_tick() {
+    for (reporters, last, fails) in [(2, 404, true), (1, 404, false), (4, 204, false)] {
+        let text = whole_status(0, |status| {
+            let mut job = json!({"name": "job", "method": "POST", "path": "/job"});
+            if status.replica < reporters {
+                merge(&mut job, &json!({"lastStatus": last, "failedTicks": 3}));
+            }
+            let mut report = json!(status);
+            report["schedules"] = json!([job]);
+            report
+        });
+        assert!(text.contains("0 missed, 3 failed"), "{text}");
+        for words in [
+            "job fails: its last tick got 404",
+            "next: for the schedule job: make the app handle POST /job",
+        ] {
+            assert_eq!(text.contains(words), fails, "{text}");
+        }
+    }
 }
 
 #[test]
@@ -438,9 +527,15 @@ fn verbose_has_the_values_and_the_advice_that_the_short_page_leaves_out() {
     let sample = |kind| samples().into_iter().find(|it| it.kind() == kind).unwrap();
     let text = status_with(" --verbose", 1, |it| having(&sample("not-listening"), it));
     assert!(text.contains("replica 3: 127.0.0.1:8080"), "{text}");
-    // With six replicas, f+1 have stopped while a quorum serves.
+    // With six replicas, f+1 have stopped while a quorum may serve.
     let text = status_with(" --verbose", 0, |status| {
-        (status.members, status.quorum) = (6, 2);
+        (status.members, status.quorum) = (6, 4);
+        let peer = |replica| byzantine_status::PeerStatus {
+            replica,
+            connected: true,
+            ..Default::default()
+        };
+        status.peers = (0..6).map(peer).collect();
         match status.replica {
             0 | 1 => having(&sample("stopped-at-write"), status),
             _ => json!(status),

@@ -24,6 +24,9 @@ pub struct ConfigurationStatus {
     /// The successor that this replica was given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub successor: Option<SuccessorStatus>,
+    /// Its text, if the reader has fetched `/configuration` too. `/status` does not have it.
+    #[serde(skip)]
+    pub text: String,
 }
 
 /// A successor that is proposed or approved.

@@ -32,7 +32,7 @@ pub struct DirectoryStatus {
 
 /// How a replica's snapshot differs from a peer's. It displays as the cause and the next step.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
 pub struct DirectoryDifference {
     /// The last call in both snapshots.
     pub ordinal: u64,

@@ -1,13 +1,12 @@
 //! What `/status` says: facts that this replica measured or can prove, and nothing else.
 //!
 //! A replica is named in an observation only on proof or own measurement; silence is reported as
-//! silence, not as blame.
+//! silence, not as blame. [`Reports`] decides what is believed of the reports of several replicas.
 
 mod adoption;
 mod availability;
 mod backup;
 mod cause;
-mod cause_list;
 mod configuration;
 mod differences;
 pub mod direct_calls;
@@ -16,25 +15,28 @@ mod evidence;
 mod file_causes;
 mod held_data;
 mod ledger;
+mod lenient;
 mod message;
 mod outbound;
 mod outcalls;
 mod points;
 mod recovery;
 mod remedies;
+mod reports;
 mod schedule;
+mod verdict;
 mod version;
 mod void;
 
 use std::collections::BTreeMap;
 
+use lenient::{known, known_causes, known_items};
 use serde::{Deserialize, Serialize};
 
 pub use adoption::{AdoptionDelay, AdoptionSummary, BehaviorAdoption};
 pub use availability::RecentCalls;
 pub use backup::{BackupMessage, BackupReport, BackupRequest};
 pub use cause::{Cause, OUTVOTED_IN_MEMORY, RequestPosition};
-pub use cause_list::known_causes;
 pub use configuration::{ConfigurationStatus, SuccessorStatus};
 pub use differences::{Differences, DifferingPage};
 pub use directory::{DirectoryDifference, DirectoryStatus};
@@ -51,7 +53,9 @@ pub use points::{
     FileGroup, FilesApprovalStatus, KEPT_FILES_FILE, KeptFiles, PeerSnapshot, PointStatus, Remedy,
 };
 pub use recovery::{RecoveryPlan, RecoveryRequest};
+pub use reports::{Document, GroupSize, Reports};
 pub use schedule::ScheduleStatus;
+pub use verdict::Verdict;
 pub use version::{AppVersionStatus, VersionPhase};
 pub use void::{BlockingRequest, Position, RecordedOutcall, VoidStatus};
 
@@ -74,6 +78,7 @@ pub struct Status {
     pub behavior: u32,
     /// The later version that this member is about to adopt, and what delays that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "known")]
     pub behavior_adoption: Option<BehaviorAdoption>,
     /// The library version of its app version; 0 if the replica does not report one.
     #[serde(default)]
@@ -134,6 +139,7 @@ pub struct Status {
     /// Counts since the start of this process.
     pub counters: Counters,
     /// What was noticed, newest last.
+    #[serde(deserialize_with = "known_items")]
     pub observations: Vec<Observation>,
     /// Where an app's answer differed from the settled one, newest last.
     pub divergences: Vec<Divergence>,
@@ -146,9 +152,11 @@ pub struct Status {
     pub enrolment: Option<EnrolmentStatus>,
     /// Its ledger; absent while the replica is not a member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "known")]
     pub ledger: Option<LedgerStatus>,
     /// Its app's connections to other services; absent if the app has its own determinism.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "known")]
     pub outbound: Option<OutboundStatus>,
     /// The settings for outcalls; absent if its configuration allows none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -170,6 +178,7 @@ pub struct Status {
     pub recent_calls: Option<RecentCalls>,
     /// The copies of the app's data that it holds.
     #[serde(default, rename = "heldData", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "known")]
     pub held: Option<HeldData>,
     /// The facts behind `reasons` and `app.detail`; absent before it has enrolled.
     #[serde(
@@ -185,13 +194,30 @@ impl Status {
     pub fn causes(&self) -> &[Cause] {
         self.causes.as_deref().unwrap_or_default()
     }
+
+    /// What a member of a `Directory` service says about restart points and kept files.
+    pub fn points(&self) -> Option<&PointStatus> {
+        self.directory.as_ref()?.points.as_ref()
+    }
+
+    /// The replica's remedy, while the replay of its `Directory` app differs.
+    pub fn remedy(&self) -> Option<Remedy> {
+        self.points()?.remedy
+    }
+
+    /// The replicas against which it has an observation of this kind.
+    pub fn accused_of(&self, kind: ObservationKind) -> impl Iterator<Item = u8> {
+        let observations = self.observations.iter();
+        observations.filter_map(move |seen| seen.replica.filter(|_| seen.kind == kind))
+    }
 }
 
 /// How far a replica is on its way to be a member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
 pub struct EnrolmentStatus {
     /// In one word.
+    #[serde(deserialize_with = "known")]
     pub state: EnrolmentState,
     /// Cause and next step in plain words.
     pub detail: String,
@@ -217,7 +243,7 @@ pub enum EnrolmentState {
 
 /// The app beside the replica.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
 #[allow(
     clippy::struct_excessive_bools,
     reason = "the fields of a JSON document"
@@ -261,7 +287,7 @@ pub struct ReplayProgress {
 
 /// Replayed calls whose responses were not the certified ones.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
 pub struct ReplayDifferences {
     /// How many.
     pub count: u64,
@@ -357,23 +383,28 @@ pub struct Observation {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replica: Option<u8>,
     /// How often.
+    #[serde(default)]
     pub count: u64,
     /// The last sequence it concerned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<u64>,
     /// In plain words.
+    #[serde(default)]
     pub detail: String,
     /// What to do about it.
+    #[serde(default)]
     pub next_step: String,
     /// First seen, in milliseconds since 1970.
+    #[serde(default)]
     pub first_unix_ms: u64,
     /// Last seen, in milliseconds since 1970.
+    #[serde(default)]
     pub last_unix_ms: u64,
 }
 
 /// One answer that differed from what was settled, or could not be settled.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
 pub struct Divergence {
     /// Whose app answered otherwise.
     pub replica: u8,
@@ -404,8 +435,8 @@ impl Divergence {
 }
 
 /// Where two answers part.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
 pub struct Differs {
     /// `status`, `header` or `content`; `state` or `leaf` where the response itself is equal.
     pub part: String,

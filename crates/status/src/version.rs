@@ -9,6 +9,7 @@ pub struct AppVersionStatus {
     /// The label of the version beside this sidecar.
     pub label: String,
     /// What it is doing.
+    #[serde(deserialize_with = "crate::lenient::known")]
     pub phase: VersionPhase,
     /// The sequence of the state that was handed over or loaded. During a pause it equals the
     /// configuration's start.

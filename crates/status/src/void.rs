@@ -37,7 +37,7 @@ pub struct BlockingRequest {
 }
 
 /// The record of an outcall in the log. It is written `SEQUENCE.INDEX OUTCOME`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct RecordedOutcall {
     /// Where the record stands.

@@ -11,7 +11,7 @@ mod secret;
 
 use std::collections::BTreeMap;
 
-use byzantine_status::{LedgerStatus, OutboundStatus};
+use byzantine_status::Status as Report;
 use futures_util::TryFutureExt as _;
 use futures_util::future::{join_all, try_join_all};
 use jiff::Timestamp;
@@ -23,7 +23,7 @@ use serde_json::json;
 use super::network_policies::is_of_other_service;
 use super::observed::{Objects, Observed};
 use super::pod::PodView;
-use super::sidecars::{Answer, Sidecars};
+use super::sidecars::Sidecars;
 use crate::crd::ByzantineService;
 use crate::error::{OperatorError, failed};
 use crate::shared::names;
@@ -40,15 +40,11 @@ pub(crate) struct Cluster {
     nodes: nodes::Nodes,
 }
 
-/// An observation, with the details that only the report stage needs.
+/// An observation, and whether the status is to be confirmed.
 pub(crate) struct Examined {
     pub(crate) observed: Observed,
     /// Whether `status.checkedAt` is due to be renewed.
     pub(crate) is_due: bool,
-    /// What each sidecar says of its ledger.
-    pub(crate) ledgers: BTreeMap<u32, LedgerStatus>,
-    /// What each replica that answered says of its app's connections.
-    pub(crate) outbound: BTreeMap<u32, Option<OutboundStatus>>,
 }
 
 impl Cluster {
@@ -67,7 +63,7 @@ impl Cluster {
         &self.listings
     }
 
-    /// Observes a service, with the details that no plan depends on. Returns `None` if it does not exist.
+    /// Observes a service. Returns `None` if it does not exist.
     pub(crate) async fn examine(
         &self,
         namespace: &str,
@@ -96,20 +92,9 @@ impl Cluster {
         };
         self.add_references(&mut observed).await?;
         self.look_for_secret(&mut observed).await?;
-        let pods = observed.pods();
-        let (mut ledgers, mut outbound) = (BTreeMap::new(), BTreeMap::new());
-        for (ordinal, answer) in self.answers(&pods).await {
-            outbound.insert(ordinal, answer.report.outbound.clone());
-            observed.reports.insert(ordinal, answer.report);
-            ledgers.extend(answer.ledger.map(|it| (ordinal, it)));
-        }
+        observed.reports = self.answers(&observed.pods()).await;
         self.nodes.describe(&self.client, &mut observed).await;
-        Ok(Some(Examined {
-            observed,
-            is_due,
-            ledgers,
-            outbound,
-        }))
+        Ok(Some(Examined { observed, is_due }))
     }
 
     pub(crate) fn services(&self, namespace: &str) -> Api<DynamicObject> {
@@ -169,7 +154,7 @@ impl Cluster {
         Api::namespaced_with(self.client.clone(), namespace, &kind.resource())
     }
 
-    async fn answers(&self, pods: &BTreeMap<u32, PodView>) -> BTreeMap<u32, Answer> {
+    async fn answers(&self, pods: &BTreeMap<u32, PodView>) -> BTreeMap<u32, Report> {
         let asked = pods.iter().filter_map(|(ordinal, pod)| {
             let address = pod.address.as_ref().filter(|_| !pod.going)?;
             Some(async move { (*ordinal, self.sidecars.answer(address).await) })

@@ -4,12 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_proof::INITIAL_VERSION;
 use byzantine_resource::MAX_REPLICAS;
-use byzantine_status::{Cause, HeldData, Remedy};
+use byzantine_status::{Cause, GroupSize, HeldData, Remedy, Reports, Status as Report};
 use kube::ResourceExt as _;
 
-use super::facts::{Facts, count};
+use super::facts::Facts;
 use super::pod::PodView;
-use super::sidecar_status::Report;
 use crate::crd::{ByzantineService, Status};
 use crate::render::Subject;
 use crate::shared::claim_names::ClaimNames;
@@ -54,9 +53,8 @@ pub struct Observed {
 
 impl Observed {
     /// What keeps a replica from serving, by its own report.
-    pub(crate) fn causes(&self, ordinal: u32) -> Vec<Cause> {
-        let report = self.reports.get(&ordinal);
-        report.and_then(|it| it.causes.clone()).unwrap_or_default()
+    pub(crate) fn causes(&self, ordinal: u32) -> &[Cause] {
+        self.reports.get(&ordinal).map_or_default(Report::causes)
     }
 
     /// The first replica that reports this cause.
@@ -67,7 +65,7 @@ impl Observed {
 
     /// What a replica says about purges.
     pub(crate) fn held_data(&self, ordinal: u32) -> Option<HeldData> {
-        self.reports.get(&ordinal)?.held_data.clone()
+        self.reports.get(&ordinal)?.held.clone()
     }
 
     /// Whether the resource or one of its claims has the annotation `byzantine.dev/stopped`, so
@@ -154,8 +152,7 @@ impl Observed {
             .get(&ordinal)
             .filter(|_| !view.ready && view.trouble.is_none())
         {
-            view.trouble =
-                view.app_trouble(report, &self.causes(ordinal), self.remedy_for(ordinal));
+            view.trouble = view.app_trouble(report, self.remedy_for(ordinal));
         }
         view
     }
@@ -181,12 +178,15 @@ impl Observed {
         let status = self.service.status.as_ref();
         let status = status.filter(|status| status.membership.is_some());
         let faults = status.map_or(spec.fault_tolerance, |status| status.fault_tolerance);
-        let facts = Facts::new(&self.reports, faults, spec.consensus.checkpoint_interval);
-        if !spec.is_distributed() {
-            return facts;
-        }
         let replicas = status.map_or(spec.replica_count(), |status| status.replicas);
-        facts.among(count(spec.local(replicas)))
+        let answer = |ordinal: u32| (ordinal as usize, self.reports.get(&ordinal));
+        let size = GroupSize::new(replicas as usize, faults as usize);
+        let reports = Reports::new(size, spec.local(replicas).map(answer));
+        Facts::new(
+            reports,
+            spec.consensus.checkpoint_interval,
+            spec.is_distributed(),
+        )
     }
 
     /// The resource's status as it was read, or an empty one.

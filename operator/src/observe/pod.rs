@@ -9,10 +9,10 @@ use std::net::SocketAddr;
 use byzantine_status::Cause;
 use serde_json::Value;
 
-use super::sidecar_status::quoted;
 use crate::shared::containers::{self, APP, SIDECAR};
 use crate::shared::names;
 use crate::shared::object::Existing;
+use crate::shared::quotation::quoted;
 
 pub(crate) use app::is_automatic;
 pub(crate) use timeline::Timeline;

@@ -8,16 +8,17 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use byzantine_status::LedgerStatus;
+use byzantine_status::Status as Report;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
-use serde::Deserialize;
 
-use super::sidecar_status::{MAX_REPORT_BYTES, Report};
 use crate::shared::lock::lock;
 use crate::shared::names;
+
+/// The longest answer that is read, in bytes.
+const MAX_REPORT_BYTES: usize = 1 << 20;
 
 /// How long a sidecar may take to answer.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -34,19 +35,6 @@ pub(crate) struct Sidecars {
     client: Client<HttpConnector, Empty<Bytes>>,
     port: u16,
     silent: Arc<Mutex<HashSet<String>>>,
-}
-
-/// A sidecar's report, with the parts of its status that [`Report`] lacks.
-pub(crate) struct Answer {
-    pub(crate) report: Report,
-    pub(crate) ledger: Option<LedgerStatus>,
-}
-
-/// The members of `/status` that no plan depends on.
-#[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Later {
-    ledger: Option<LedgerStatus>,
 }
 
 impl Default for Sidecars {
@@ -68,7 +56,7 @@ impl Default for Sidecars {
 impl Sidecars {
     /// Fetches the status of the sidecar at `address`. Returns `None` on a timeout, an error or an
     /// invalid response.
-    pub(crate) async fn answer(&self, address: &str) -> Option<Answer> {
+    pub(crate) async fn answer(&self, address: &str) -> Option<Report> {
         if !lock(&self.silent).contains(address) {
             return self.read_and_remember(address).await;
         }
@@ -80,7 +68,7 @@ impl Sidecars {
             .ok()?
     }
 
-    async fn read_and_remember(&self, address: &str) -> Option<Answer> {
+    async fn read_and_remember(&self, address: &str) -> Option<Report> {
         let began = Instant::now();
         let report = self.read(address).await;
         let mut silent = lock(&self.silent);
@@ -95,7 +83,7 @@ impl Sidecars {
         report
     }
 
-    async fn read(&self, address: &str) -> Option<Answer> {
+    async fn read(&self, address: &str) -> Option<Report> {
         let status = self.page(address, "status").await?;
         let mut report: Report = serde_json::from_slice(&status).ok()?;
         if let Some(configuration) = &mut report.configuration {
@@ -103,11 +91,7 @@ impl Sidecars {
             let text = text.and_then(|it| String::from_utf8(it.into()).ok());
             configuration.text = text.unwrap_or_default();
         }
-        let later: Later = serde_json::from_slice(&status).unwrap_or_default();
-        Some(Answer {
-            report,
-            ledger: later.ledger,
-        })
+        Some(report)
     }
 
     async fn page(&self, address: &str, page: &str) -> Option<Bytes> {
@@ -154,9 +138,11 @@ mod tests {
         tokio::spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
                 let _ = stream.read(&mut [0; 1024]).await;
-                let _ = stream
-                    .write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 36\r\n\r\n{\"ledger\":{\"horizon\":7},\"causes\":[]}")
-                    .await;
+                let mut report = serde_json::json!(Report::default());
+                report["ledger"] = serde_json::json!({"horizon": 7});
+                let body = report.to_string();
+                let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", body.len());
+                let _ = stream.write_all((head + &body).as_bytes()).await;
             }
         });
         let heard = async {
@@ -168,6 +154,5 @@ mod tests {
         };
         let answer = tokio::time::timeout(PATIENCE, heard).await.unwrap();
         assert_eq!(answer.ledger.unwrap().horizon, 7);
-        assert_eq!(answer.report.causes, Some(Vec::new()));
     }
 }

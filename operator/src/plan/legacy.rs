@@ -10,10 +10,10 @@ use kube::ResourceExt as _;
 use super::objects::delete;
 use crate::action::Action;
 use crate::crd::ByzantineService;
+use crate::observe::facts::is_old;
 use crate::observe::observed::Observed;
 use crate::observe::record::Record;
 use crate::observe::revisions::Revisions;
-use crate::observe::sidecar_status::Report;
 use crate::render::AppVersion;
 use crate::report;
 use crate::shared::names;
@@ -146,7 +146,7 @@ pub(super) fn hold_old_sidecars(observed: &mut Cow<'_, Observed>) -> bool {
             let is_upgraded = observed
                 .reports
                 .get(&ordinal)
-                .is_some_and(|it| it.held_data.is_some());
+                .is_some_and(|it| it.held.is_some());
             (image != observed.settings.sidecar_image).then(|| (is_upgraded, image.to_owned()))
         });
         // A rollout to 0.4.0 that has begun goes on.
@@ -161,7 +161,7 @@ fn is_default_old(observed: &Observed) -> bool {
     let revisions = Revisions::of(observed);
     observed.pods().iter().any(|(ordinal, pod)| {
         let running = revisions.named(*ordinal, &pod.revision);
-        observed.reports.get(ordinal).is_some_and(Report::is_old)
+        observed.reports.get(ordinal).is_some_and(is_old)
             && running
                 .is_some_and(|it| *it.revision.sidecar_image() == observed.settings.sidecar_image)
     })

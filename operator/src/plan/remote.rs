@@ -54,7 +54,9 @@ pub(super) fn executed_after(situation: &Situation<'_>, start: u64) -> u32 {
     let seen = |ordinal: &u32| {
         let reports = situation.observed.reports.values();
         let peers = reports.flat_map(|it| &it.peers);
-        let mut views = peers.filter(|it| it.replica == *ordinal).peekable();
+        let mut views = peers
+            .filter(|it| u32::from(it.replica) == *ordinal)
+            .peekable();
         views.peek().is_some() && views.all(|it| it.connected && it.executed_sequence > start)
     };
     count(situation.remote().filter(seen))

@@ -5,13 +5,13 @@
 
 use byzantine_proof::{Configuration, INITIAL_VERSION, Membership};
 use byzantine_resource::AppRollout;
+use byzantine_status::Status as Report;
 
 use crate::action::Action;
 use crate::crd::Status;
 use crate::enrolment::GENESIS;
 use crate::observe::observed::Observed;
 use crate::observe::record::{self, Record, RecordedApp};
-use crate::observe::sidecar_status::Report;
 use crate::shared::names;
 use crate::shared::object::Kind;
 use crate::situation::Situation;

@@ -18,9 +18,9 @@ use super::reconfiguration::reconfigurable;
 use crate::crd::operation::{self, Request};
 use crate::crd::switch::{Stage, SwitchStatus};
 use crate::observe::pod::Trouble;
-use crate::observe::sidecar_status::{VersionPhase, VersionReport, quoted};
 use crate::render::{AppVersion, USER};
 use crate::shared::digest;
+use crate::shared::quotation::quoted;
 use crate::situation::{Blocker, Course, Hold, Obstacle, Situation, Step, Succession, Switching};
 
 /// The pause at which a Deployment is released is not meant to end.
@@ -314,7 +314,10 @@ fn replicas(situation: &Situation<'_>, new: Option<&str>) -> Vec<Replica> {
             configuration.and_then(|it| Some(it.successor.as_ref()?.digest.clone()));
         replica.app = report
             .and_then(|it| it.app_version.as_ref())
-            .map(app_status);
+            .map(|version| AppVersionStatus {
+                detail: quoted(&version.detail),
+                ..version.clone()
+            });
         let obstacle = observed.held_data(ordinal).and_then(|it| it.purge_obstacle);
         replica.purge_obstacle = obstacle.as_deref().map(quoted);
         replica.trouble = trouble.map(ToString::to_string);
@@ -331,24 +334,6 @@ fn replicas(situation: &Situation<'_>, new: Option<&str>) -> Vec<Replica> {
         replica
     };
     (0..situation.sizes.replicas).map(describe).collect()
-}
-
-fn app_status(report: &VersionReport) -> AppVersionStatus {
-    use byzantine_status::VersionPhase as Phase;
-    AppVersionStatus {
-        label: report.label.clone(),
-        phase: match report.phase {
-            VersionPhase::Prepared => Phase::Prepared,
-            VersionPhase::Paused => Phase::Paused,
-            VersionPhase::Passed => Phase::Passed,
-            VersionPhase::Failed => Phase::Failed,
-            // The planner waits in all other phases.
-            VersionPhase::Other => Phase::Loading,
-        },
-        sequence: None,
-        snapshot: report.snapshot.clone(),
-        detail: quoted(&report.detail),
-    }
 }
 
 /// The configuration that pauses the service for an attempt, unless one has followed already.

@@ -29,7 +29,7 @@ pub(super) fn outage(inputs: &Inputs<'_>) -> Option<String> {
     let (situation, quorum) = (inputs.situation, inputs.quorum());
     let observed = situation.observed;
     let claim = observed.facts().claimed(|report| {
-        let causes = observed.causes(report.replica);
+        let causes = report.causes();
         let protocol = causes.contains(&Cause::OnlyHttp2).then_some(ONLY_HTTP2);
         protocol.or(causes.contains(&Cause::Blocked).then_some(BLOCKED))
     });
@@ -57,7 +57,7 @@ pub(super) fn outage(inputs: &Inputs<'_>) -> Option<String> {
 pub(super) fn naming_stopped_write(inputs: &Inputs<'_>, verdict: Verdict) -> Verdict {
     let observed = inputs.situation.observed;
     let claim = observed.facts().claimed(|report| {
-        let causes = observed.causes(report.replica);
+        let causes = report.causes();
         causes.iter().find_map(Cause::stopped_write)
     });
     let claim = claim.filter(|_| observed.remedy().is_none());

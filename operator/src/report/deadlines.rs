@@ -51,7 +51,7 @@ impl Inputs<'_> {
             Some(Trouble::Replaying { .. }) => return false,
             None if pod.running => return false,
             Some(trouble) if trouble.is_kubelet_error() => (changed, KUBELET_ERROR),
-            Some(trouble) if trouble.suggests_wrong_spec(&observed.causes(ordinal)) => {
+            Some(trouble) if trouble.suggests_wrong_spec(observed.causes(ordinal)) => {
                 (progressed, MISCONFIGURED)
             }
             _ => (progressed, i64::MAX),

@@ -9,7 +9,7 @@ use super::{Reason, Verdict, app_failures, losses, remote};
 use crate::crd::status::{Member, MemberState};
 use crate::observe::facts;
 use crate::observe::pod::{Placement, PodView, Trouble};
-use crate::observe::sidecar_status::quoted;
+use crate::shared::quotation::quoted;
 use crate::situation::{Claims, Situation};
 
 /// All replicas, by ordinal.
@@ -106,7 +106,7 @@ fn running(
     if let Some(trouble) = &pod.trouble {
         return (MemberState::Down, described(situation, ordinal, trouble));
     }
-    let Some(report) = facts.own(ordinal) else {
+    let Some(report) = situation.observed.reports.get(&ordinal) else {
         let known = Some(trouble(situation, ordinal, Some(pod))).filter(|it| !it.is_empty());
         return (
             MemberState::Down,
@@ -141,7 +141,7 @@ pub(super) fn is_presumed_well(situation: &Situation<'_>, ordinal: u32) -> bool 
     let others = || reports.iter().filter(|(other, _)| **other != ordinal);
     let is_missed = others().any(|(_, report)| {
         let mut peers = report.peers.iter();
-        !peers.any(|peer| peer.replica == ordinal && peer.connected)
+        !peers.any(|peer| u32::from(peer.replica) == ordinal && peer.connected)
     });
     let is_silent = |(other, pod): (&u32, &PodView)| pod.ready && !reports.contains_key(other);
     pods.get(&ordinal).is_some_and(|pod| pod.ready)
@@ -164,7 +164,7 @@ fn pending(situation: &Situation<'_>, ordinal: u32, pod: Option<&PodView>) -> St
              that node's architecture"
         );
     }
-    let own = situation.observed.facts().own(ordinal);
+    let own = situation.observed.reports.get(&ordinal);
     let enrolment = own.and_then(|report| report.enrolment.as_ref());
     match enrolment.filter(|enrolment| !enrolment.detail.is_empty()) {
         Some(enrolment) => enrolment.detail.clone(),

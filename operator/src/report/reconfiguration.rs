@@ -3,11 +3,12 @@
 
 use byzantine_proof::{Configuration, SuccessionError};
 use byzantine_resource::Schedule;
+use byzantine_status::Status as Report;
 
 use super::wording::{self, named};
 use super::{Inputs, Reason, Verdict, losses, remote};
 use crate::crd::status::{ConfigurationStatus, SuccessorStatus};
-use crate::observe::sidecar_status::quoted;
+use crate::shared::quotation::quoted;
 use crate::situation::{Blocker, Intent};
 
 /// Seconds that replicas have to connect again after a reconfiguration.
@@ -63,10 +64,23 @@ pub(super) fn is_reconnecting(inputs: &Inputs<'_>) -> bool {
     let Some(current) = &inputs.situation.pinned.configuration else {
         return false;
     };
-    let mut reported = observed.reports.values().flat_map(|it| &it.configuration);
     let is_expected =
         observed.status().successor().is_some() || inputs.situation.has_earlier_behavior();
-    let is_ending = is_expected && reported.any(|it| it.number > current.number());
+    let has_moved = |report: &Report| {
+        let own = report.configuration.as_ref();
+        own.is_some_and(|own| own.number > current.number())
+    };
+    let is_moving = |report: &&Report| {
+        let mut successor = report.configuration.iter().flat_map(|own| &own.successor);
+        let adopts = report
+            .behavior_adoption
+            .is_some_and(|own| own.delay.is_brief());
+        has_moved(report) || adopts || successor.any(|next| next.approves)
+    };
+    // The first replica to move is believed only if enough others are about to.
+    let is_ending = is_expected
+        && observed.reports.values().any(has_moved)
+        && observed.facts().reports.is_said(is_moving);
     is_ending || current.number() > 0 && observed.now - since(inputs, current) < RECONNECTION
 }
 

@@ -6,7 +6,7 @@ use super::wording::listed;
 use super::{Inputs, Reason, Verdict, members};
 use crate::crd::status::{Member, MemberState};
 use crate::observe::pod::Trouble;
-use crate::observe::sidecar_status::quoted;
+use crate::shared::quotation::quoted;
 
 /// The reason for Degraded, if a replay explains the state of one of these members.
 pub(super) fn reason(inputs: &Inputs<'_>, members: &[&Member]) -> Option<Reason> {

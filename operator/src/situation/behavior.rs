@@ -2,9 +2,9 @@
 
 use byzantine_behavior::{LATEST, adopted};
 use byzantine_proof::{Change, Configuration, HttpSettings};
+use byzantine_status::Status as Report;
 
 use super::{Course, Situation};
-use crate::observe::sidecar_status::Report;
 
 impl Situation<'_> {
     /// The version that f+1 sidecars report, or reported last.

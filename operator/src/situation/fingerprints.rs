@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use byzantine_config::Seal;
 
 use super::Situation;
-use crate::observe::sidecar_status::quoted;
 use crate::observe::sizes::Sizes;
+use crate::shared::quotation::quoted;
 
 /// The parts that every sidecar reports.
 const REPORTED: [&str; 4] = ["secret", "start", "state", "http"];

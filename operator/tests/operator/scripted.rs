@@ -20,6 +20,7 @@ mod incarnations;
 mod kubelet;
 mod last_copies;
 mod library;
+mod lies;
 mod members;
 mod network_policy;
 mod operations;

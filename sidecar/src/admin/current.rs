@@ -126,6 +126,7 @@ impl ConfiguredAdmin {
             paused_for: current.switch().map(|it| it.version.clone()),
             successor: snapshot.successor.filter(|it| it.digest != digest),
             digest,
+            text: String::new(),
         });
         status.app_version = Some(self.version.borrow().clone());
         status.library = self.settings.library().number();

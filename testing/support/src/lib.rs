@@ -1,6 +1,7 @@
 //! What the tests of several crates share: waiting for a condition, free ports, and samples.
 
 pub mod causes;
+pub mod lies;
 pub mod members;
 mod ports;
 mod settings;

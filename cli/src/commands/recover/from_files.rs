@@ -18,7 +18,7 @@ use byzantine_cli_base::files::paths::ReplicaDirectory;
 use byzantine_cli_base::output;
 use byzantine_cli_base::output::prompt;
 use byzantine_proof::Digest;
-use byzantine_status::{KEPT_FILES_FILE, KeptFiles, Status};
+use byzantine_status::{KEPT_FILES_FILE, KeptFiles, Reports};
 use byzantine_store::behavior_record;
 use choices::Choices;
 use clap::Args;
@@ -200,7 +200,7 @@ async fn wait(
     loop {
         // A sidecar may be restarting.
         let statuses = gathering::ask(replicas).await.unwrap_or_default();
-        let reports: Vec<_> = replicas.numbers().zip(&statuses).collect();
+        let reports: Vec<_> = statuses.asked().collect();
         let lines = adoption.lines(&reports);
         for line in lines.iter().filter(|it| !shown.contains(*it)) {
             output::print(line);
@@ -228,10 +228,10 @@ async fn wait(
     }
 }
 
-fn too_late(statuses: &[Option<Status>], reach: &Reach<'_>, timeout: Duration) -> CliError {
+fn too_late(statuses: &Reports, reach: &Reach<'_>, timeout: Duration) -> CliError {
     let timeout = humantime::format_duration(timeout);
     let why = format!("too few replicas are ready after {timeout}");
-    let fetching = statuses.iter().flatten().filter(|it| reach.is_fetching(it));
+    let fetching = statuses.present().filter(|it| reach.is_fetching(it));
     let fetching: Vec<u8> = fetching.map(|it| it.replica).collect();
     if fetching.is_empty() {
         return failure(

@@ -10,7 +10,7 @@ use byzantine_executor::RebuildBackoff;
 use byzantine_host::app::listeners;
 use byzantine_host::console::Console;
 use byzantine_proof::Membership;
-use byzantine_status::{Cause, Status};
+use byzantine_status::{Cause, GroupSize, Reports, Status};
 use http::Uri;
 use serde::de::DeserializeOwned;
 use tokio::sync::watch;
@@ -25,7 +25,6 @@ use super::shared::Phase;
 use crate::client::http_client::{HttpClient, document};
 pub(super) use crate::service::admin::serves;
 use crate::service::admin::{ask, lost_body_advice};
-use crate::service::availability::faults_left;
 use crate::service::data::gateway_port;
 use crate::service::target::data_words;
 
@@ -172,15 +171,17 @@ impl Watcher {
         loop {
             ticks.tick().await;
             let members = self.members.borrow().clone();
-            let statuses: Vec<Option<Status>> = statuses(&client, self.port, members.n()).await;
-            for report in statuses.iter().flatten().flat_map(|it| &it.outbound) {
+            let answers = statuses(&client, self.port, members.n()).await;
+            let size = GroupSize::new(members.n(), members.f());
+            let statuses: Reports = Reports::new(size, answers.into_iter().enumerate());
+            for report in statuses.present().flat_map(|it| &it.outbound) {
                 for warning in outbound.about(report) {
                     self.console.warn(warning).await;
                 }
             }
             has_named_workers = has_named_workers || self.names_workers(&statuses).await;
             replays.report(&statuses, &self.console).await;
-            let ready = statuses.iter().flatten().filter(|status| serves(status));
+            let ready = statuses.present().filter(|status| serves(status));
             if ready.count() >= members.order_quorum() && !said {
                 if !*self.ready.borrow() {
                     creation::mark_ready(&self.directory);
@@ -197,12 +198,7 @@ impl Watcher {
                 self.console.announce(Self::reasons(&statuses)).await;
                 slow_after = Instant::now() + SLOW_START;
             }
-            let now = statuses
-                .iter()
-                .flatten()
-                .map(|status| status.ordinal)
-                .max()
-                .unwrap_or(0);
+            let now = statuses.reached(|status| Some(status.ordinal)).unwrap_or(0);
             self.console
                 .status(&self.status_line(&statuses, now.saturating_sub(executed)));
             executed = now;
@@ -210,10 +206,10 @@ impl Watcher {
     }
 
     /// Warns if an app has shown several worker processes, and tells whether one has.
-    async fn names_workers(&self, statuses: &[Option<Status>]) -> bool {
+    async fn names_workers(&self, statuses: &Reports) -> bool {
         // Unless an app serves with the library, the record may be that of an earlier run.
         let has_library = |it: &&Status| serves(it) && it.outbound.is_some();
-        let mut current = statuses.iter().flatten().filter(has_library);
+        let mut current = statuses.present().filter(has_library);
         let page = |replica: u8| ReplicaDirectory::of(&self.directory, replica.into()).page();
         let are_several = current.any(|it| workers::are_several(&page(it.replica)));
         if are_several {
@@ -270,33 +266,31 @@ impl Watcher {
         }
     }
 
-    fn status_line(&self, statuses: &[Option<Status>], per_second: u64) -> String {
-        let present = || statuses.iter().flatten();
-        let ready = present().filter(|status| serves(status)).count();
-        let newest = present().max_by_key(|status| status.view);
-        let (view, primary) = newest.map_or((0, 0), |status| (status.view, status.primary));
-        let executed = present()
-            .map(|status| status.executed_sequence)
-            .max()
+    fn status_line(&self, statuses: &Reports, per_second: u64) -> String {
+        let ready = statuses.count(serves);
+        let newest = statuses.reached(|status| Some((status.view, status.primary)));
+        let (view, primary) = newest.unwrap_or_default();
+        let executed = statuses
+            .reached(|status| Some(status.executed_sequence))
             .unwrap_or(0);
         format!(
             "{}: {ready}/{} ready, view {view} (primary {primary}), sequence {executed}, \
              {per_second} requests/s, {} more may fail{}",
             self.name,
-            statuses.len(),
-            faults_left(statuses),
+            statuses.asked().len(),
+            statuses.faults_left(),
             replay::progress(statuses).map_or_else(String::new, |text| format!(", {text}")),
         )
     }
 
     /// Why it takes so long, as the replicas tell it.
-    fn reasons(statuses: &[Option<Status>]) -> String {
+    fn reasons(statuses: &Reports) -> String {
         let mut text = String::from("still waiting for a quorum:");
         let is_down = |it: &Status| it.causes().contains(&Cause::AppDown);
-        if statuses.iter().flatten().any(is_down) {
+        if statuses.present().any(is_down) {
             text.push_str(" the app may still be starting");
         }
-        for (replica, status) in statuses.iter().enumerate() {
+        for (replica, status) in statuses.asked() {
             let reason = match status {
                 None => "its sidecar does not respond; see its log".to_owned(),
                 Some(status) if status.ready => continue,
@@ -307,7 +301,7 @@ impl Watcher {
         }
         if let Some(advice) = lost_body_advice(statuses) {
             let _ = write!(text, "\n  next: {advice}");
-        } else if statuses.iter().flatten().any(|status| !status.app.healthy) {
+        } else if statuses.present().any(|status| !status.app.healthy) {
             text.push_str(
                 "\n  next: wait while the app starts. If it has started, check that it listens on \
                  127.0.0.1, on the port in the PORT variable or in {port}, and that it responds to \
@@ -351,10 +345,10 @@ mod tests {
             causes: Some(vec![Cause::AppDown]),
             ..Status::default()
         };
-        let text = Watcher::reasons(&[Some(answer)]);
+        let text = Watcher::reasons(&Reports::of_addresses(vec![Some(answer)]));
         let (first, _) = text.split_once('\n').unwrap();
         assert!(first.ends_with("may still be starting"), "{text}");
         assert!(text.contains("next: wait while"), "{text}");
-        assert!(!Watcher::reasons(&[None]).contains("starting"));
+        assert!(!Watcher::reasons(&Reports::of_addresses(vec![None])).contains("starting"));
     }
 }

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use byzantine_base::telemetry::status::Status;
 use byzantine_host::console::Console;
+use byzantine_status::Reports;
 
 use super::plan::Plan;
 use crate::service::admin::{self, remedy_advice};
@@ -56,10 +56,10 @@ impl Replays {
         }
     }
 
-    pub(super) async fn report(&mut self, statuses: &[Option<Status>], console: &Console) {
-        let present = || statuses.iter().flatten();
+    pub(super) async fn report(&mut self, statuses: &Reports, console: &Console) {
+        let present = || statuses.present();
         // A sidecar that does not answer may still have what was reported.
-        let complete = statuses.iter().all(Option::is_some);
+        let complete = statuses.asked().all(|(_, answer)| answer.is_some());
         let mismatch = present().find(|status| status.app.replay_mismatch);
         if let Some(status) = mismatch.filter(|_| !self.mismatch_shown) {
             let (replica, detail) = (status.replica, in_lines(admin::mismatch(status)));
@@ -99,9 +99,9 @@ impl Replays {
     }
 
     /// The next step, when it has changed. It does as the other replays end.
-    fn new_advice(&mut self, statuses: &[Option<Status>]) -> Option<String> {
+    fn new_advice(&mut self, statuses: &Reports) -> Option<String> {
         let advice = remedy_advice(statuses, &self.service);
-        let is_unsure = advice.is_none() && statuses.iter().any(Option::is_none);
+        let is_unsure = advice.is_none() && statuses.asked().any(|(_, answer)| answer.is_none());
         if is_unsure || advice == self.advice_shown {
             return None;
         }
@@ -119,8 +119,8 @@ fn in_lines(detail: &str) -> String {
 }
 
 /// The progress of the replay that has the most left to do.
-pub(super) fn progress(statuses: &[Option<Status>]) -> Option<String> {
-    let apps = statuses.iter().flatten().map(|status| &status.app);
+pub(super) fn progress(statuses: &Reports) -> Option<String> {
+    let apps = statuses.present().map(|status| &status.app);
     let running = apps.filter(|app| !app.replay_mismatch);
     let replays = running.filter_map(|app| app.replay);
     let slowest = replays.max_by_key(|replay| replay.total.saturating_sub(replay.done))?;
@@ -129,7 +129,7 @@ pub(super) fn progress(statuses: &[Option<Status>]) -> Option<String> {
 }
 
 /// Whether a replay, running or failed, is a known reason why there is no quorum yet.
-pub(super) fn explains_wait(statuses: &[Option<Status>]) -> bool {
-    let mut apps = statuses.iter().flatten().map(|status| &status.app);
+pub(super) fn explains_wait(statuses: &Reports) -> bool {
+    let mut apps = statuses.present().map(|status| &status.app);
     apps.any(|app| app.replay.is_some() || app.replay_mismatch)
 }

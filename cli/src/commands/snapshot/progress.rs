@@ -1,19 +1,19 @@
 //! Which call a snapshot must have, and how far that is, from the replicas' reports.
 
 use byzantine_cli_base::output::{quoted, summary};
-use byzantine_status::{DirectoryStatus, ExplainedFile, FileCause, PointStatus, Remedy, Status};
+use byzantine_status::{
+    DirectoryStatus, ExplainedFile, FileCause, PointStatus, Remedy, Reports, Status,
+};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::service::admin::{points, remedy, witnesses};
+use crate::service::admin::has_no_directory;
 
 /// What `byz snapshot` waits for.
 #[derive(Debug)]
 pub(super) struct Goal<'a> {
     pub(super) call: u64,
     pub(super) is_crash_safe: bool,
-    /// How many replicas must report something before it is believed.
-    witnesses: usize,
     /// The arguments that name the service.
     service: &'a str,
 }
@@ -28,17 +28,16 @@ pub(super) enum Progress {
 }
 
 impl<'a> Goal<'a> {
-    pub(super) fn of(statuses: &[Option<Status>], service: &'a str) -> Result<Self, CliError> {
-        let (reports, witnesses) = (|| statuses.iter().flatten(), witnesses(statuses));
-        let is_other = |it: &&Status| !["Directory", ""].contains(&it.app.state.as_str());
-        if reports().filter(is_other).count() >= witnesses {
+    pub(super) fn of(statuses: &Reports, service: &'a str) -> Result<Self, CliError> {
+        let (reports, witnesses) = (|| statuses.present(), statuses.witnesses());
+        if has_no_directory(statuses) {
             return Err(failure(
                 "the app's state type is not Directory, so it has no restart points",
                 "for the snapshots of other apps, see docs/guides/state-and-snapshots.md#snapshots",
             ));
         }
         let mut calls: Vec<u64> = reports()
-            .filter_map(points)
+            .filter_map(Status::points)
             .map(|it| it.last_call)
             .collect();
         calls.sort_unstable_by(|one, other| other.cmp(one));
@@ -57,52 +56,50 @@ impl<'a> Goal<'a> {
         };
         Ok(Self {
             call: calls[place - 1],
-            is_crash_safe: reports().filter_map(points).all(|it| it.crash_safe),
-            witnesses,
+            is_crash_safe: reports().filter_map(Status::points).all(|it| it.crash_safe),
             service,
         })
     }
 
-    pub(super) fn progress(&self, statuses: &[Option<Status>]) -> Progress {
-        let reports = statuses.iter().flatten();
+    pub(super) fn progress(&self, statuses: &Reports) -> Progress {
+        let reports = statuses.present();
         let all: Vec<&DirectoryStatus> = reports.filter_map(|it| it.directory.as_ref()).collect();
         let having = |ordinal: fn(&DirectoryStatus) -> Option<u64>| {
             let has = |it: &&&DirectoryStatus| ordinal(it) >= Some(self.call);
             all.iter().filter(has).count()
         };
-        if self.call == 0 || having(|it| it.certified_ordinal) >= self.witnesses {
+        if self.call == 0 || having(|it| it.certified_ordinal) >= statuses.witnesses() {
             return Progress::Certified;
         }
         if let Some(error) = self.obstacle(statuses) {
             return Progress::Failed(error);
         }
-        if having(|it| Some(it.difference.as_ref()?.ordinal)) >= self.witnesses {
+        if having(|it| Some(it.difference.as_ref()?.ordinal)) >= statuses.witnesses() {
             return Progress::Differing(self.differing(&all, statuses));
         }
         let (taken, call) = (having(|it| it.snapshot_ordinal), self.call);
-        if let Some((remedy @ Remedy::TrustSnapshot, count)) = remedy(statuses)
-            && count.min(taken) >= self.witnesses
+        if let Some((remedy @ Remedy::TrustSnapshot, count)) = statuses.remedy()
+            && count.min(taken) >= statuses.witnesses()
         {
             let why = "a snapshot was taken, but too few replicas have it or vouch for it";
             return Progress::Differing(failure(why, remedy.next_step(self.service)));
         }
         Progress::Waiting(format!(
             "{taken} of {} replicas have a snapshot with call {call}; it is not certified yet",
-            statuses.len()
+            statuses.asked().len()
         ))
     }
 
-    fn obstacle(&self, statuses: &[Option<Status>]) -> Option<CliError> {
+    fn obstacle(&self, statuses: &Reports) -> Option<CliError> {
         let said = |says: &dyn Fn(&PointStatus) -> bool| {
-            let reports = statuses.iter().flatten().filter_map(points);
-            reports.filter(|it| says(it)).count() >= self.witnesses
+            statuses.is_said(|report| report.points().is_some_and(says))
         };
         let is_final = |(remedy, count): &(Remedy, usize)| match remedy {
-            Remedy::KeptFiles | Remedy::NoCopy => *count >= self.witnesses,
-            Remedy::TrustSnapshot => *count > self.witnesses,
+            Remedy::KeptFiles | Remedy::NoCopy => *count >= statuses.witnesses(),
+            Remedy::TrustSnapshot => *count > statuses.witnesses(),
             _ => false,
         };
-        let (why, next) = if let Some((remedy, _)) = remedy(statuses).filter(is_final) {
+        let (why, next) = if let Some((remedy, _)) = statuses.remedy().filter(is_final) {
             let next = remedy.next_step(self.service);
             ("too few apps serve, because their replays differ", next)
         } else if said(&|it| !it.can_request) {
@@ -119,7 +116,7 @@ impl<'a> Goal<'a> {
         Some(failure(format!("no snapshot can be taken: {why}"), next))
     }
 
-    fn differing(&self, all: &[&DirectoryStatus], statuses: &[Option<Status>]) -> CliError {
+    fn differing(&self, all: &[&DirectoryStatus], statuses: &Reports) -> CliError {
         let differences = all.iter().filter_map(|it| it.difference.as_ref());
         let differences: Vec<_> = differences.collect();
         let mut files: Vec<String> = differences.iter().flat_map(|it| it.files.clone()).collect();
@@ -127,11 +124,11 @@ impl<'a> Goal<'a> {
         files.dedup();
         let is_witnessed = |file: &&ExplainedFile| {
             let saying = differences.iter().filter(|it| it.explained.contains(file));
-            saying.count() >= self.witnesses
+            saying.count() >= statuses.witnesses()
         };
         let explained = differences.iter().flat_map(|it| &it.explained);
         let causes = ExplainedFile::by_cause(explained.filter(is_witnessed));
-        let step = match remedy(statuses) {
+        let step = match statuses.remedy() {
             Some((remedy @ Remedy::TrustSnapshot, _)) => remedy.next_step(self.service),
             _ if differences.iter().all(|it| it.has_equal_data()) => {
                 FileCause::repair(self.service)
@@ -164,17 +161,22 @@ mod tests {
     use super::*;
 
     /// Four members with f = 1, of which those with a report respond.
-    fn reports(directories: &[Value]) -> Vec<Option<Status>> {
+    fn reports(directories: &[Value]) -> Reports {
+        of_state("Directory", directories)
+    }
+
+    fn of_state(state: &str, directories: &[Value]) -> Reports {
         let status = |directory: &Value| {
             let mut status = Status {
+                members: 4,
                 fault_tolerance: 1,
                 directory: serde_json::from_value(directory.clone()).unwrap(),
                 ..Status::default()
             };
-            "Directory".clone_into(&mut status.app.state);
+            state.clone_into(&mut status.app.state);
             Some(status)
         };
-        directories.iter().map(status).collect()
+        Reports::of_addresses(directories.iter().map(status).collect())
     }
 
     fn at(call: u64) -> Value {
@@ -217,12 +219,10 @@ mod tests {
 
     #[test]
     fn other_apps_and_earlier_sidecars_are_refused() {
-        let mut statuses = reports(&[json!({}), json!({}), at(3)]);
+        let statuses = reports(&[json!({}), json!({}), at(3)]);
         let error = Goal::of(&statuses, "").unwrap_err().to_string();
         assert!(error.contains("upgrade sidecars"), "{error}");
-        for status in statuses.iter_mut().flatten() {
-            "Memory".clone_into(&mut status.app.state);
-        }
+        let statuses = of_state("Memory", &[json!({}), json!({}), at(3)]);
         let error = Goal::of(&statuses, "").unwrap_err().to_string();
         assert!(error.contains("not Directory"), "{error}");
     }

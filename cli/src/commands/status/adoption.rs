@@ -1,14 +1,13 @@
 //! What delays the adoption of a later behavior version.
 
-use byzantine_status::{BehaviorAdoption, Status};
+use byzantine_status::{BehaviorAdoption, Reports};
 
 use super::findings::Finding;
-use crate::service::admin::witnesses;
 
-pub(super) fn findings(statuses: &[Option<Status>]) -> Vec<Finding> {
-    let present = statuses.iter().flatten();
+pub(super) fn findings(statuses: &Reports) -> Vec<Finding> {
+    let present = statuses.present();
     let reports = present.filter_map(|it| Some((it.replica, it.behavior_adoption.as_ref()?)));
-    let summary = BehaviorAdoption::summary(&Vec::from_iter(reports), witnesses(statuses));
+    let summary = BehaviorAdoption::summary(&Vec::from_iter(reports), statuses.witnesses());
     let finding = summary.map(|it| Finding::new(it.cause).advising("", it.next_step));
     finding.into_iter().collect()
 }

@@ -1,22 +1,17 @@
 //! What the replicas report about their configuration, its successor and the app's version.
 
-use byzantine_status::{ConfigurationStatus, Status, VersionPhase};
+use byzantine_status::{Reports, Status, VersionPhase};
 
 use crate::service::admin::{approvals, with_detail};
 
 /// The hexadecimal digits of a digest that are shown.
 const DIGEST_DIGITS: usize = 16;
 
-/// The newest configuration that a replica reports.
-pub(super) fn newest(statuses: &[Option<Status>]) -> Option<&ConfigurationStatus> {
-    let present = statuses.iter().flatten();
-    let configurations = present.filter_map(|status| status.configuration.as_ref());
-    configurations.max_by_key(|it| it.number)
-}
-
-/// The line about the newest configuration. Only `--verbose` shows that of an unchanged service.
-pub(super) fn headline(statuses: &[Option<Status>], is_verbose: bool) -> Option<String> {
-    let it = newest(statuses).filter(|it| is_verbose || it.number > 0 || it.epoch > 0)?;
+/// The line about the agreed configuration. Only `--verbose` shows that of an unchanged service.
+pub(super) fn headline(statuses: &Reports, is_verbose: bool) -> Option<String> {
+    let it = statuses
+        .configuration()
+        .filter(|it| is_verbose || it.number > 0 || it.epoch > 0)?;
     let (number, epoch, app) = (it.number, it.epoch, &it.app);
     let paused = it.paused_for.as_ref();
     let paused = paused.map_or_else(String::new, |next| format!(", switching to {next}"));

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use byzantine_evidence::{Evidence, Trust};
 use byzantine_proof::MAX_MEMBERS;
-use byzantine_status::{EvidenceStatus, Status};
+use byzantine_status::{EvidenceStatus, Reports};
 use serde::Serialize;
 
 use super::findings::{Finding, named};
@@ -23,11 +23,11 @@ pub(super) struct Conviction {
 }
 
 /// The convictions in the replicas' reports; `directory` is that of `byz run`, if there is one.
-pub(super) fn of(statuses: &[Option<Status>], directory: Option<&Path>) -> Vec<Conviction> {
-    let any = statuses.iter().flatten().any(|it| !it.evidence.is_empty());
+pub(super) fn of(statuses: &Reports, directory: Option<&Path>) -> Vec<Conviction> {
+    let any = statuses.present().any(|it| !it.evidence.is_empty());
     let trust = directory
         .filter(|_| any)
-        .and_then(|it| trust(it, statuses.len()));
+        .and_then(|it| trust(it, statuses.asked().len()));
     gather(statuses, trust.as_ref())
 }
 
@@ -44,9 +44,9 @@ fn trust(_: &Path, _: usize) -> Option<Trust> {
     None
 }
 
-fn gather(statuses: &[Option<Status>], trust: Option<&Trust>) -> Vec<Conviction> {
+fn gather(statuses: &Reports, trust: Option<&Trust>) -> Vec<Conviction> {
     let mut found = BTreeMap::new();
-    for (index, status) in statuses.iter().enumerate() {
+    for (index, status) in statuses.asked() {
         let files = status.iter().flat_map(|it| &it.evidence);
         for file in files.filter(|it| it.member).take(MAX_MEMBERS) {
             let proven = trust.and_then(|trust| proven(file, trust));
@@ -98,6 +98,7 @@ fn line(conviction: &Conviction) -> String {
 #[cfg(test)]
 mod tests {
     use byzantine_proof::Membership;
+    use byzantine_status::Status;
     use serde_json::json;
 
     use super::*;
@@ -121,6 +122,9 @@ mod tests {
     fn only_what_a_file_proves_is_shown_as_a_conviction() {
         let trust = Trust::new(Membership::parse(MEMBERSHIP).unwrap());
         let statuses = [Some(1), Some(0), None, Some(0)].map(|it| it.map(accusing));
+        let numbered =
+            |(replica, status): (u8, Option<Status>)| Some(Status { replica, ..status? });
+        let statuses = Reports::of_addresses((0..).zip(statuses).map(numbered).collect());
         let lines: Vec<_> = gather(&statuses, Some(&trust)).iter().map(line).collect();
         assert_eq!(
             lines,

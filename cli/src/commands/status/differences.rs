@@ -1,16 +1,15 @@
 //! The pages whose responses differ, and whose fault that is, as far as f+1 replicas report it.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use byzantine_cli_base::output;
 use byzantine_status::{
-    Differences, DifferingPage, ORDER_ADVICE, ORDER_SOURCE, ObservationKind, Status,
+    Differences, DifferingPage, ORDER_ADVICE, ORDER_SOURCE, ObservationKind, Reports, Status,
 };
 use serde::Serialize;
 
 use super::findings::{Finding, named};
-use crate::service::admin::witnesses;
 
 const NONDETERMINISTIC: &str = "the app is not deterministic: correct replicas gave different \
      responses. A request gets a 502 unless a quorum gives the same one";
@@ -30,25 +29,17 @@ pub(super) struct Agreed {
 }
 
 impl Agreed {
-    pub(super) fn of(statuses: &[Option<Status>]) -> Self {
-        let needed = witnesses(statuses).max(1);
-        let reports = statuses.iter().flatten();
-        let reports: Vec<&Differences> = reports.filter_map(|it| it.differences.as_ref()).collect();
+    pub(super) fn of(statuses: &Reports) -> Self {
         let is_said = |says: &dyn Fn(&Differences) -> bool| {
-            reports.iter().filter(|it| says(it)).count() >= needed
+            statuses.is_said(|report| report.differences.as_ref().is_some_and(says))
         };
-        let accused = statuses.iter().flatten().map(|status| {
-            let seen = status.observations.iter();
-            let wrong = seen.filter(|it| it.kind == ObservationKind::WrongAnswer);
-            wrong.filter_map(|it| it.replica).collect()
-        });
-        let mut suspects = common(accused, needed);
+        let mut suspects = statuses.named(|report| report.accused_of(ObservationKind::WrongAnswer));
         // A sidecar that has just started has yet to see that the app is the cause.
         suspects.retain(|replica| !is_said(&|it| it.excuses(*replica)));
         Self {
             nondeterministic: is_said(&|it| it.nondeterministic),
             suspects,
-            pages: pages(&reports, needed),
+            pages: pages(statuses),
         }
     }
 
@@ -81,40 +72,23 @@ impl Agreed {
 }
 
 /// The pages that enough replicas list, with counts that as many have reached.
-fn pages(reports: &[&Differences], needed: usize) -> Vec<DifferingPage> {
-    let mut all: BTreeMap<&str, BTreeMap<usize, &DifferingPage>> = BTreeMap::new();
-    for (by, report) in reports.iter().enumerate() {
-        for it in &report.pages {
-            all.entry(&it.page).or_default().insert(by, it);
-        }
+fn pages(statuses: &Reports) -> Vec<DifferingPage> {
+    fn all(report: &Status) -> impl Iterator<Item = &DifferingPage> {
+        report.differences.iter().flat_map(|seen| &seen.pages)
     }
-    let page = |(name, listed): (&str, BTreeMap<usize, &DifferingPage>)| {
-        let reached = |count: fn(&DifferingPage) -> u64| {
-            let mut counts: Vec<u64> = listed.values().map(|it| count(it)).collect();
-            counts.sort_unstable();
-            counts.into_iter().nth_back(needed - 1)
-        };
-        let mut page = DifferingPage::default();
-        (page.requests, page.failed) = (reached(|it| it.requests)?, reached(|it| it.failed)?);
-        page.only_order = listed.values().filter(|it| it.only_order).count() >= needed;
-        let replicas = listed
-            .values()
-            .map(|it| it.replicas.iter().copied().collect());
-        page.replicas = common(replicas, needed).into_iter().collect();
-        name.clone_into(&mut page.page);
-        Some(page)
+    let page = |name: &String| {
+        let listed = |report| all(report).find(|listed| listed.page == *name);
+        let replicas = |report| listed(report).map_or_default(|page| page.replicas.clone());
+        Some(DifferingPage {
+            page: name.clone(),
+            requests: statuses.reached(|report| Some(listed(report)?.requests))?,
+            failed: statuses.reached(|report| Some(listed(report)?.failed))?,
+            only_order: statuses.reached(|report| Some(listed(report)?.only_order))?,
+            replicas: statuses.named(replicas).into_iter().collect(),
+        })
     };
-    let mut pages: Vec<DifferingPage> = all.into_iter().filter_map(page).collect();
+    let names = statuses.named(|report| all(report).map(|listed| &listed.page));
+    let mut pages: Vec<DifferingPage> = names.into_iter().filter_map(page).collect();
     pages.sort_by_key(|it| Reverse(it.requests));
     pages
-}
-
-/// The replicas that enough of the sets contain.
-fn common(sets: impl Iterator<Item = BTreeSet<u8>>, needed: usize) -> BTreeSet<u8> {
-    let mut counts: BTreeMap<u8, usize> = BTreeMap::new();
-    for replica in sets.flatten() {
-        *counts.entry(replica).or_default() += 1;
-    }
-    counts.retain(|_, count| *count >= needed);
-    counts.into_keys().collect()
 }

@@ -20,6 +20,8 @@ pub(super) struct Finding {
     pub(super) advice: Option<Advice>,
     /// Whether only `--verbose` shows it, because it is normal, past, or implied by another.
     pub(super) is_minor: bool,
+    /// Whether it follows from a setting that the owner chose, so that its advice is no next step.
+    pub(super) is_chosen: bool,
 }
 
 /// What to do about a finding.
@@ -37,9 +39,12 @@ impl Section {
         Self { title, findings }
     }
 
-    /// The advice of the findings that are always shown.
+    /// The advice of the findings that are always shown, and that the owner has not chosen.
     pub(super) fn advice(&self) -> impl Iterator<Item = &Advice> {
-        let shown = self.findings.iter().filter(|it| !it.is_minor);
+        let shown = self
+            .findings
+            .iter()
+            .filter(|it| !it.is_minor && !it.is_chosen);
         shown.filter_map(|it| it.advice.as_ref())
     }
 }
@@ -68,6 +73,11 @@ impl Finding {
         if let Some(advice) = &mut self.advice {
             advice.about = format!("for {}", named(std::mem::take(&mut advice.by)));
         }
+        self
+    }
+
+    pub(super) const fn chosen_if(mut self, is_chosen: bool) -> Self {
+        self.is_chosen = is_chosen;
         self
     }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use byzantine_cli_base::files::is_empty;
 use byzantine_cli_base::files::paths::ReplicaDirectory;
 use byzantine_cli_base::output::instant::rfc3339;
-use byzantine_status::{HeldCopy, HeldData, HeldKind, Status};
+use byzantine_status::{HeldCopy, HeldData, HeldKind, Reports, Status};
 use serde::Serialize;
 
 use super::findings::{Finding, named};
@@ -26,14 +26,18 @@ pub(super) struct Oldest {
 }
 
 impl Oldest {
-    pub(super) fn of(answers: &[Option<Status>], now_ms: u64) -> Option<Self> {
+    pub(super) fn of(answers: &Reports, now_ms: u64) -> Option<Self> {
         let copy = *copies(answers).first()?;
-        let is_silent = |at: &usize| answers[*at].as_ref().is_none_or(|it| it.held.is_none());
+        let is_silent = |(number, answer): (usize, Option<&Status>)| {
+            answer
+                .is_none_or(|report| report.held.is_none())
+                .then_some(number)
+        };
         Some(Self {
             copy,
             age_seconds: age_seconds(copy, now_ms),
             has_pruned: reports(answers).any(|it| it.has_pruned),
-            unreported: (0..answers.len()).filter(is_silent).collect(),
+            unreported: answers.asked().filter_map(is_silent).collect(),
         })
     }
 
@@ -50,7 +54,7 @@ impl Oldest {
 }
 
 /// The unfinished purges, and for `--verbose` the oldest copy of each kind.
-pub(super) fn findings(answers: &[Option<Status>], now_ms: u64) -> Vec<Finding> {
+pub(super) fn findings(answers: &Reports, now_ms: u64) -> Vec<Finding> {
     let (mut all, mut seen) = (copies(answers), BTreeSet::new());
     all.retain(|it| seen.insert(it.kind));
     let finding = |copy: HeldCopy| {
@@ -62,12 +66,10 @@ pub(super) fn findings(answers: &[Option<Status>], now_ms: u64) -> Vec<Finding> 
     unfinished_purges(answers).chain(copies).collect()
 }
 
-fn unfinished_purges(answers: &[Option<Status>]) -> impl Iterator<Item = Finding> {
+fn unfinished_purges(answers: &Reports) -> impl Iterator<Item = Finding> {
     let mut replicas = BTreeMap::<&str, Vec<usize>>::new();
-    for (replica, answer) in answers.iter().enumerate() {
-        let purge = answer
-            .as_ref()
-            .and_then(|it| it.held.as_ref()?.purge.as_ref());
+    for (replica, answer) in answers.asked() {
+        let purge = answer.and_then(|it| it.held.as_ref()?.purge.as_ref());
         if let Some(purge) = purge.filter(|it| !it.is_done) {
             replicas.entry(&purge.detail).or_default().push(replica);
         }
@@ -111,12 +113,12 @@ pub(super) fn add_local(answer: &mut Status, service: &Path, replica: usize, cre
     }
 }
 
-fn reports(answers: &[Option<Status>]) -> impl Iterator<Item = &HeldData> {
-    answers.iter().flatten().filter_map(|it| it.held.as_ref())
+fn reports(answers: &Reports) -> impl Iterator<Item = &HeldData> {
+    answers.present().filter_map(|it| it.held.as_ref())
 }
 
 /// The oldest first. One of unknown age counts as older than any other.
-fn copies(answers: &[Option<Status>]) -> Vec<HeldCopy> {
+fn copies(answers: &Reports) -> Vec<HeldCopy> {
     let mut all: Vec<_> = reports(answers).flat_map(|it| it.copies.clone()).collect();
     all.sort_by_key(|it| (it.since_unix_ms, it.kind));
     all

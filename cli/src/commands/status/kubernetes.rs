@@ -1,6 +1,6 @@
 //! The status of a service on Kubernetes, fetched through `kubectl`.
 
-use byzantine_status::Status;
+use byzantine_status::{Reports, Status};
 use clap::Args;
 use futures_util::future::join_all;
 
@@ -24,7 +24,7 @@ pub(super) struct Survey {
     pub(super) resource: ResourceStatus,
     /// Each replica's pod, and why it could not be asked.
     pub(super) pods: Vec<String>,
-    pub(super) answers: Vec<Option<Status>>,
+    pub(super) answers: Reports,
 }
 
 impl Target {
@@ -38,7 +38,8 @@ impl Target {
         let resource = resource::status(&self.kubectl, name).await?;
         let ask = |member: &Member| ask(&self.kubectl, member.pod.clone());
         let asked = join_all(resource.members.iter().map(ask)).await;
-        let (pods, answers) = asked.into_iter().unzip();
+        let (pods, answers): (_, Vec<_>) = asked.into_iter().unzip();
+        let answers = Reports::new(resource.size(), answers.into_iter().enumerate());
         Ok(Survey {
             resource,
             pods,

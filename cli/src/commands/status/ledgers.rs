@@ -1,14 +1,14 @@
 //! Whether the replicas' ledgers prune, and when their volumes will be full.
 
-use byzantine_status::{LedgerStatus, PruningObstacle, Status};
+use byzantine_status::{LedgerStatus, PruningObstacle, Reports};
 
 use super::findings::{Finding, merged};
 
 /// A volume that will be full sooner than this is shown without `--verbose`: twelve weeks.
 const NOTICE_SECONDS: u64 = 12 * 7 * 24 * 60 * 60;
 
-pub(super) fn findings(answers: &[Option<Status>]) -> Vec<Finding> {
-    let reports = answers.iter().flatten();
+pub(super) fn findings(answers: &Reports) -> Vec<Finding> {
+    let reports = answers.present();
     let ledgers = reports.filter_map(|it| Some((it.replica, it.ledger.as_ref()?)));
     let (urgent, others): (Vec<_>, Vec<_>) = ledgers.partition(|(_, it)| needs_attention(it));
     let texts = |ledgers: Vec<_>| merged(ledgers.into_iter().map(|(by, it)| (by, text(it))));

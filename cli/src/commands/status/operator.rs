@@ -11,6 +11,10 @@ const REPEATED: [&str; 4] = [
     "ReplicaDown",
 ];
 
+/// The reasons of conditions about direct connections that are allowed. The replicas' own reports
+/// show whether the owner chose that, and give the next step if not.
+const ALLOWED: [&str; 2] = ["OutboundCallsRepeat", "OutboundReplaysBlocked"];
+
 const TITLE: &str = "the operator last reported";
 
 const STARTING: &str = "wait; the service is starting";
@@ -89,6 +93,7 @@ fn finding(group: &[&Condition]) -> Finding {
     };
     let finding = Finding::new(format!("{}: {text}", names.join(", ")));
     let finding = finding.minor_if(!group.iter().any(is_notable));
+    let finding = finding.chosen_if(ALLOWED.contains(&group[0].reason.as_str()));
     match advice {
         Some(advice) => finding.advising(format!("for {}", group[0].reason), advice),
         None => finding,

@@ -2,17 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_status::{Status, direct_calls};
+use byzantine_behavior::Feature;
+use byzantine_status::{Reports, direct_calls};
 
 use super::findings::{Finding, Section};
 use crate::service::outbound_advice::{IF_ALLOWED, IF_BLOCKED};
 
-pub(super) fn section(answers: &[Option<Status>]) -> Section {
-    let reports: Vec<_> = answers
-        .iter()
-        .flatten()
-        .flat_map(|it| &it.outbound)
-        .collect();
+pub(super) fn section(answers: &Reports) -> Section {
+    let reports: Vec<_> = answers.present().flat_map(|it| &it.outbound).collect();
     let mut totals = BTreeMap::<&str, (u64, u64)>::new();
     for destination in reports.iter().flat_map(|it| &it.destinations) {
         let (allowed, blocked) = totals.entry(&destination.address).or_default();
@@ -46,7 +43,12 @@ pub(super) fn section(answers: &[Option<Status>]) -> Section {
     if reports.iter().any(|it| it.unlisted > 0) {
         lines.push("further destinations, which are not listed".to_owned());
     }
-    let finding = |it| Finding::new(it).advising("for the app's calls to other services", next);
+    // A library that can refuse these connections allows them only if the owner has said so.
+    let can_refuse = answers.is_said(|report| Feature::RefusedDirectCalls.is_in(report.library));
+    let finding = |it| {
+        let finding = Finding::new(it).chosen_if(can_refuse && !is_refused);
+        finding.advising("for the app's calls to other services", next)
+    };
     let findings = lines.into_iter().map(finding).collect();
     Section::new(format!("other services ({who})"), findings)
 }

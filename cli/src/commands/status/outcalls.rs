@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use byzantine_cli_base::output::instant::rfc3339;
 use byzantine_cli_base::output::{self, summary};
 use byzantine_proof::Outcalls;
-use byzantine_status::{OutcallCount, OutcallOutcome, Status};
+use byzantine_status::{OutcallCount, OutcallOutcome, Reports};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::findings::{Finding, named};
-use crate::service::admin::{agreed_outcalls, witnesses};
+use crate::service::admin::agreed_outcalls;
 
 /// Only `--verbose` shows a failure that has not recurred for this long.
 const RECENT_MS: u64 = 3_600_000;
@@ -37,20 +37,20 @@ struct Failure<'a> {
 }
 
 /// The line about a service that may make outcalls.
-pub(super) fn headline(answers: &[Option<Status>]) -> Option<String> {
+pub(super) fn headline(answers: &Reports) -> Option<String> {
     let agreed = agreed_outcalls(answers)?;
     let (upstreams, paths) = (summary(agreed.upstreams()), summary(agreed.paths()));
     Some(format!("outcalls to {upstreams}, from writes to {paths}"))
 }
 
-pub(super) fn findings(answers: &[Option<Status>], now_ms: u64) -> Vec<Finding> {
+pub(super) fn findings(answers: &Reports, now_ms: u64) -> Vec<Finding> {
     failures(answers)
         .iter()
         .map(|it| it.finding(now_ms))
         .collect()
 }
 
-pub(super) fn as_json(answers: &[Option<Status>]) -> Value {
+pub(super) fn as_json(answers: &Reports) -> Value {
     let agreed = agreed_outcalls(answers);
     json!({
         "paths": agreed.as_ref().map_or(&[][..], Outcalls::paths),
@@ -60,10 +60,10 @@ pub(super) fn as_json(answers: &[Option<Status>]) -> Value {
 }
 
 /// The latest first.
-fn failures(answers: &[Option<Status>]) -> Vec<Failure<'_>> {
+fn failures(answers: &Reports) -> Vec<Failure<'_>> {
     let mut kinds = BTreeMap::<_, BTreeMap<usize, &OutcallCount>>::new();
     // A report belongs to the replica that was asked, whatever number it claims.
-    for (replica, answer) in answers.iter().enumerate() {
+    for (replica, (_, answer)) in answers.asked().enumerate() {
         let all = answer.iter().flat_map(|it| &it.outcalls);
         let has_failed = |it: &&OutcallCount| it.outcome != OutcallOutcome::Responded.name();
         let mut failed: Vec<_> = all.filter(has_failed).filter(|it| it.count > 0).collect();
@@ -75,7 +75,7 @@ fn failures(answers: &[Option<Status>]) -> Vec<Failure<'_>> {
                 .insert(replica, it);
         }
     }
-    let needed = witnesses(answers).max(1);
+    let needed = answers.witnesses();
     let failure = |(kind, reports)| Failure::of(kind, &reports, needed);
     let mut all: Vec<_> = kinds.into_iter().map(failure).collect();
     all.sort_by_key(|it| std::cmp::Reverse((it.confirmed, it.last_ms)));
@@ -146,6 +146,8 @@ impl<'a> Failure<'a> {
 
 #[cfg(test)]
 mod tests {
+    use byzantine_status::Status;
+
     use super::*;
 
     fn reporting(outcome: &str, count: u64) -> Status {
@@ -165,6 +167,7 @@ mod tests {
             ("responded", 5),
         ];
         let answers = reports.map(|(outcome, count)| Some(reporting(outcome, count)));
+        let answers = Reports::of_addresses(answers.into());
         let found = failures(&answers);
         let found: Vec<_> = found
             .iter()

@@ -3,23 +3,24 @@
 use std::collections::BTreeSet;
 
 use byzantine_cli_base::output;
-use byzantine_status::Status;
+use byzantine_status::{Reports, Status, Verdict};
 
 use super::convictions::{self, Conviction};
 use super::differences::Agreed;
 use super::findings::{Finding, Section};
-use super::verdict::{self, Verdict};
 use super::{
     adoption, advice, configuration, held_data, ledgers, operator, outbound, outcalls, repairs,
-    replicas, reports, schedules, table, warnings,
+    replicas, reports, schedules, table, verdict, warnings,
 };
-use crate::service::availability::{faults_left, newest};
+use crate::service::lost_files::Loss;
 
 /// Everything that is known about a service.
 pub(super) struct Page<'a> {
     pub(super) addresses: &'a [String],
-    pub(super) answers: &'a [Option<Status>],
+    pub(super) answers: &'a Reports,
     pub(super) convictions: &'a [Conviction],
+    /// The replicas of `byz run` whose files are gone.
+    pub(super) losses: &'a [Loss],
     pub(super) operator: operator::Report<'a>,
     /// The arguments with which an advised command finds the same service.
     pub(super) service: &'a str,
@@ -28,12 +29,13 @@ pub(super) struct Page<'a> {
 
 impl Page<'_> {
     pub(super) fn text(&self, is_verbose: bool) -> String {
-        if self.answers.is_empty() && self.operator.conditions.is_empty() {
+        if self.addresses.is_empty() && self.operator.conditions.is_empty() {
             return UNREPORTED.to_owned();
         }
         let sections = self.sections();
-        let verdict = Verdict::of(self.answers);
-        let step = advice::next_step(self.answers, self.operator, &sections, self.service);
+        let verdict = self.answers.verdict();
+        let lost = self.losses.first();
+        let step = advice::next_step(self.answers, self.operator, lost, &sections, self.service);
         let mut lines = vec![headline(self.answers, verdict)];
         lines.extend(step.iter().map(|it| format!("next: {it}")));
         lines.extend(counts(self.answers));
@@ -60,6 +62,7 @@ impl Page<'_> {
         vec![
             Section::new("danger", replicas::last_copies(answers)),
             Section::new("evidence", convictions::findings(self.convictions)),
+            Section::new("lost files", replicas::losses(self.losses)),
             Section::new("replays that differed", replicas::replays(answers)),
             Section::new(
                 "replicas",
@@ -130,11 +133,11 @@ impl<'a> Listing<'a> {
     }
 }
 
-fn headline(answers: &[Option<Status>], verdict: Verdict) -> String {
-    let Some(any) = newest(answers) else {
+fn headline(answers: &Reports, verdict: Verdict) -> String {
+    let Some(service) = shown(answers, |report| &report.service) else {
         return "no replica responds".to_owned();
     };
-    let recent = verdict::recent_calls(answers);
+    let recent = answers.recent_calls();
     let failures = format!(
         "{} of the last {} got a certified 502",
         recent.failed,
@@ -146,24 +149,32 @@ fn headline(answers: &[Option<Status>], verdict: Verdict) -> String {
         Verdict::RequestsFail => format!(": {failures}"),
         _ => String::new(),
     };
-    format!("{}: {}{detail}", any.service, verdict.label())
+    format!("{service}: {}{detail}", verdict::label(verdict))
 }
 
-fn counts(answers: &[Option<Status>]) -> Option<String> {
-    let any = newest(answers)?;
-    let ready = answers.iter().flatten().filter(|it| it.ready).count();
-    if any.members == 1 {
+fn counts(answers: &Reports) -> Option<String> {
+    let signatures = shown(answers, |report| report.reply_quorum)?;
+    let (size, ready) = (answers.size(), answers.count(|report| report.ready));
+    if size.members() == 1 {
         let single = "a single provider, which tolerates no fault";
         return Some(format!("{ready} of 1 replica ready; {single}"));
     }
     Some(format!(
-        "{ready} of {} replicas ready, {} needed; {} more may fail (f = {}); {} signatures per proof",
-        any.members,
-        any.quorum,
-        faults_left(answers),
-        any.fault_tolerance,
-        any.reply_quorum,
+        "{ready} of {} replicas ready, {} needed; {} more may fail (f = {}); {signatures} signatures per proof",
+        size.members(),
+        size.quorum(),
+        answers.faults_left(),
+        size.faults(),
     ))
+}
+
+/// A value that decides nothing: the agreed one, or else that of the first report.
+fn shown<'a, T: Ord>(answers: &'a Reports, value: impl Fn(&'a Status) -> T) -> Option<T> {
+    let agreed = answers.claimed(|report| Some(value(report)));
+    agreed.map_or_else(
+        || answers.present().next().map(&value),
+        |(one, _)| Some(one),
+    )
 }
 
 #[cfg(test)]
@@ -195,11 +206,12 @@ mod tests {
             change(&mut answer);
             Some(answer)
         };
-        let answers = [status(0), status(1), status(2), None];
+        let answers = Reports::of_addresses(vec![status(0), status(1), status(2), None]);
         let page = Page {
             addresses: &vec!["http://127.0.0.1:15082/status".to_owned(); 4],
             answers: &answers,
             convictions: &[],
+            losses: &[],
             operator: operator::Report::default(),
             service: " wallet",
             now_ms: 1_000_000,
@@ -260,10 +272,10 @@ mod tests {
     /// Each replica has kept files, which may lack a write.
     fn with_copies(remedies: [&str; 3], lacks: Option<u64>) -> String {
         render(|status| {
-            (status.members, status.quorum, status.fault_tolerance) = (4, 2, 1);
+            (status.members, status.quorum, status.fault_tolerance) = (4, 3, 1);
             let remedy = remedies[usize::from(status.replica)];
             if !remedy.is_empty() {
-                (status.quorum, status.ready, status.app.replay_mismatch) = (3, false, true);
+                (status.ready, status.app.replay_mismatch) = (false, true);
                 "It hung. If the app cannot be corrected, `byz void 12.0` gives up. Next: --fresh"
                     .clone_into(&mut status.app.detail);
                 status.causes = Some(vec![stopped_at(12)]);
@@ -310,7 +322,7 @@ mod tests {
     fn the_headline_says_when_requests_wait_at_a_restart_point() {
         for (waiting, expected) in [(1, false), (2, true)] {
             let text = render(|status| {
-                (status.members, status.quorum) = (4, 3);
+                (status.members, status.fault_tolerance) = (4, 1);
                 if status.replica < waiting {
                     status.causes = Some(vec![Cause::AwaitsRestartPoint]);
                 }

@@ -4,29 +4,20 @@ use std::collections::BTreeSet;
 
 use byzantine_behavior::Feature;
 use byzantine_cli_base::output;
-use byzantine_status::{Cause, DirectoryDifference, Status};
+use byzantine_status::{Cause, DirectoryDifference, Reports, Status};
 
 use super::differences::Agreed;
 use super::findings::{Finding, named};
-use crate::service::admin::{points, witnesses};
 
 /// The most files that are named.
 const NAMED_FILES: usize = 8;
 
 /// `service` has the arguments with which an advised command finds the same service.
-pub(super) fn findings(
-    statuses: &[Option<Status>],
-    agreed: &Agreed,
-    service: &str,
-) -> Vec<Finding> {
-    let enough = |says: &dyn Fn(&Status) -> bool| {
-        let saying = statuses.iter().flatten().filter(|it| says(it));
-        saying.count() >= witnesses(statuses).max(1)
-    };
-    if !enough(&|it| Feature::QuorumResponses.is_in(it.behavior)) {
+pub(super) fn findings(statuses: &Reports, agreed: &Agreed, service: &str) -> Vec<Finding> {
+    if !statuses.is_said(|it| Feature::QuorumResponses.is_in(it.behavior)) {
         return Vec::new();
     }
-    let has_split = agreed.has_pages() && enough(&|it| unresolved(it).is_some());
+    let has_split = agreed.has_pages() && statuses.is_said(|it| unresolved(it).is_some());
     let choice = has_split.then(|| choice(statuses, service));
     let found = choice.or_else(|| snapshot(statuses, service));
     found.into_iter().collect()
@@ -38,8 +29,8 @@ fn unresolved(status: &Status) -> Option<&DirectoryDifference> {
     difference.filter(|it| !it.from_certified)
 }
 
-fn choice(statuses: &[Option<Status>], service: &str) -> Finding {
-    let reports = statuses.iter().flatten().filter_map(unresolved);
+fn choice(statuses: &Reports, service: &str) -> Finding {
+    let reports = statuses.present().filter_map(unresolved);
     let files = reports.flat_map(|it| it.files.iter().take(NAMED_FILES));
     let files: BTreeSet<String> = files.map(|it| output::quoted(it)).collect();
     let files: Vec<String> = files.into_iter().take(NAMED_FILES).collect();
@@ -56,15 +47,15 @@ fn choice(statuses: &[Option<Status>], service: &str) -> Finding {
 }
 
 /// An app that is not crash-safe gets no restart point for its repair unless somebody asks.
-fn snapshot(statuses: &[Option<Status>], service: &str) -> Option<Finding> {
-    let waiting = statuses.iter().flatten().filter(|it| {
-        it.causes().contains(&Cause::Opposed) && points(it).is_some_and(|it| !it.crash_safe)
+fn snapshot(statuses: &Reports, service: &str) -> Option<Finding> {
+    let waiting = statuses.present().filter(|it| {
+        it.causes().contains(&Cause::Opposed) && it.points().is_some_and(|it| !it.crash_safe)
     });
     let waiting: BTreeSet<u8> = waiting.map(|it| it.replica).collect();
     let who = named(&waiting);
     let text = format!("{who}: the app is not crash-safe, so it waits for the next restart point");
     // If the stops fail, the apps are rebuilt by a replay, which may differ too.
-    let mut directories = statuses.iter().flatten().flat_map(|it| &it.directory);
+    let mut directories = statuses.present().flat_map(|it| &it.directory);
     let condition = if directories.any(|it| it.snapshot_ordinal.is_some()) {
         ""
     } else {

@@ -1,19 +1,20 @@
 //! What each replica reports about itself and its app.
 
 use byzantine_cli_base::output;
-use byzantine_status::{Cause, Status, without_advice};
+use byzantine_status::{Cause, Reports, Status, Verdict, without_advice};
 
 use super::findings::{Finding, merged};
-use super::verdict::{FREE_SPACE, Verdict};
+use super::verdict::FREE_SPACE;
 use super::{configuration, operator};
-use crate::service::admin::{claimed, mismatch, points};
+use crate::service::admin::{common_cause, mismatch};
 use crate::service::last_copies;
+use crate::service::lost_files::Loss;
 
 const AFTER_REUSE: &str = "correct the app's server or handler, and switch to that version; or set \
     spec.app.connections: PerCall, or repeat your `byz run` command with --connections per-call --switch";
 
 /// The replicas that hold the only copies of the state, and must keep running.
-pub(super) fn last_copies(statuses: &[Option<Status>]) -> Vec<Finding> {
+pub(super) fn last_copies(statuses: &Reports) -> Vec<Finding> {
     let finding = |text| Finding::new(text).advising("", last_copies::NEXT_STEP);
     last_copies::danger(statuses)
         .map(finding)
@@ -21,16 +22,22 @@ pub(super) fn last_copies(statuses: &[Option<Status>]) -> Vec<Finding> {
         .collect()
 }
 
+/// The replicas whose files are gone.
+pub(super) fn losses(losses: &[Loss]) -> Vec<Finding> {
+    let finding = |loss: &Loss| Finding::new(&loss.cause).advising("", &loss.next);
+    losses.iter().map(finding).collect()
+}
+
 /// Why replicas do not serve, and the addresses that gave no response.
 pub(super) fn details(
     addresses: &[String],
-    statuses: &[Option<Status>],
+    statuses: &Reports,
     operator: operator::Report<'_>,
 ) -> Vec<Finding> {
     let mut findings = own_reports(statuses);
     let mut causes = Vec::new();
-    let silent = (0..=u8::MAX).zip(addresses.iter().zip(statuses));
-    for (index, (address, _)) in silent.filter(|(_, (_, status))| status.is_none()) {
+    let silent = (0..=u8::MAX).zip(addresses.iter().zip(statuses.asked()));
+    for (index, (address, _)) in silent.filter(|(_, (_, (_, status)))| status.is_none()) {
         let cause = operator.about_replica(usize::from(index));
         let finding = Finding::new(format!("replica {index}: no response from {address}"));
         let advice = format!("check that replica {index} runs, and that it can be reached");
@@ -83,9 +90,9 @@ pub(super) fn restated(cause: &Cause) -> Option<(&'static str, Option<&'static s
 }
 
 /// The replicas' reasons, with each cause restated so that it is listed once.
-fn own_reports(statuses: &[Option<Status>]) -> Vec<Finding> {
+fn own_reports(statuses: &Reports) -> Vec<Finding> {
     let (mut plain, mut advised, mut values) = (Vec::new(), Vec::new(), Vec::new());
-    for answer in statuses.iter().flatten() {
+    for answer in statuses.present() {
         let (replica, causes) = (answer.replica, answer.causes());
         for mut text in reasons(answer) {
             let mut advice = None;
@@ -145,13 +152,13 @@ fn reasons(status: &Status) -> Vec<String> {
 }
 
 /// The reports about configurations and app versions.
-pub(super) fn reconfiguration(statuses: &[Option<Status>]) -> Vec<Finding> {
-    let newest = configuration::newest(statuses).map_or(0, |it| it.number);
+pub(super) fn reconfiguration(statuses: &Reports) -> Vec<Finding> {
+    let newest = statuses.configuration().map_or(0, |it| it.number);
     of_each(statuses, |status| configuration::lines(status, newest))
 }
 
 /// The warnings about snapshots, and the differences between them.
-pub(super) fn directories(statuses: &[Option<Status>]) -> Vec<Finding> {
+pub(super) fn directories(statuses: &Reports) -> Vec<Finding> {
     of_each(statuses, |status| {
         let directory = status.directory.iter();
         let warnings = directory.clone().flat_map(|it| it.warnings.clone());
@@ -161,10 +168,10 @@ pub(super) fn directories(statuses: &[Option<Status>]) -> Vec<Finding> {
 }
 
 /// The replays that stopped, and the differences that were only reported.
-pub(super) fn replays(statuses: &[Option<Status>]) -> Vec<Finding> {
+pub(super) fn replays(statuses: &Reports) -> Vec<Finding> {
     // The next step then covers what these replicas advise.
-    let is_voidable = claimed(statuses, Cause::stopped_write).is_some()
-        && Verdict::of(statuses) == Verdict::AppsFail
+    let is_voidable = common_cause(statuses, Cause::stopped_write).is_some()
+        && statuses.verdict() == Verdict::AppsFail
         && last_copies::replicas(statuses).is_empty();
     of_each(statuses, |status @ Status { app, .. }| {
         let why = if is_voidable {
@@ -173,7 +180,7 @@ pub(super) fn replays(statuses: &[Option<Status>]) -> Vec<Finding> {
             mismatch(status)
         };
         let mismatch = app.replay_mismatch.then(|| why.to_owned());
-        let approval = points(status).and_then(|it| it.approval.as_ref());
+        let approval = status.points().and_then(|it| it.approval.as_ref());
         let approval = approval.map(|it| {
             let verb = if it.refused { "refused" } else { "approved" };
             format!("files are {verb}: {}", output::quoted(&it.detail))
@@ -188,7 +195,7 @@ pub(super) fn replays(statuses: &[Option<Status>]) -> Vec<Finding> {
     })
 }
 
-fn of_each(statuses: &[Option<Status>], texts: impl Fn(&Status) -> Vec<String>) -> Vec<Finding> {
-    let reports = statuses.iter().flatten();
+fn of_each(statuses: &Reports, texts: impl Fn(&Status) -> Vec<String>) -> Vec<Finding> {
+    let reports = statuses.present();
     merged(reports.flat_map(|it| texts(it).into_iter().map(|text| (it.replica, text))))
 }

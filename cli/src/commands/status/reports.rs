@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use byzantine_cli_base::output;
 use byzantine_cli_base::output::instant::rfc3339;
-use byzantine_status::{Divergence, EXCERPTS_FILE, Observation, ObservationKind, Status};
+use byzantine_status::{Divergence, EXCERPTS_FILE, Observation, ObservationKind, Reports, Status};
 
 use super::differences::Agreed;
 use super::findings::{Advice, Finding, grouped, named};
@@ -14,17 +14,13 @@ use super::findings::{Advice, Finding, grouped, named};
 const CURRENT_MS: u64 = 45_000;
 
 /// All replicas' reports of one kind, each with its author.
-fn reported<T>(statuses: &[Option<Status>], of: fn(&Status) -> &[T]) -> Vec<(u8, &T)> {
-    let statuses = statuses.iter().flatten();
+fn reported<T>(statuses: &Reports, of: fn(&Status) -> &[T]) -> Vec<(u8, &T)> {
+    let statuses = statuses.present();
     let reports = statuses.flat_map(|it| of(it).iter().map(|one| (it.replica, one)));
     reports.collect()
 }
 
-pub(super) fn observations(
-    statuses: &[Option<Status>],
-    agreed: &Agreed,
-    now_ms: u64,
-) -> Vec<Finding> {
+pub(super) fn observations(statuses: &Reports, agreed: &Agreed, now_ms: u64) -> Vec<Finding> {
     let mut all = reported(statuses, |it| &it.observations);
     // All replicas report a view change, so one report is enough. Every restart of the service
     // causes a single one, which the table's `view` column already shows.
@@ -53,11 +49,15 @@ pub(super) fn observations(
 
 /// Whether a delay is over, the table shows already that its replica is unreachable, or a charge
 /// of wrong responses is not established.
-fn is_minor(seen: &Observation, statuses: &[Option<Status>], agreed: &Agreed, now_ms: u64) -> bool {
+fn is_minor(seen: &Observation, statuses: &Reports, agreed: &Agreed, now_ms: u64) -> bool {
     let is_over = now_ms.saturating_sub(seen.last_unix_ms) > CURRENT_MS;
-    let row = seen.replica.and_then(|it| statuses.get(usize::from(it)));
+    let row = seen.replica.and_then(|it| {
+        statuses
+            .asked()
+            .find(|(number, _)| *number == usize::from(it))
+    });
     match seen.kind {
-        ObservationKind::Silent => is_over || row.is_some_and(Option::is_none),
+        ObservationKind::Silent => is_over || row.is_some_and(|(_, answer)| answer.is_none()),
         ObservationKind::Slow | ObservationKind::ViewChange => is_over,
         ObservationKind::WrongAnswer => {
             !seen.replica.is_some_and(|it| agreed.suspects.contains(&it))
@@ -126,7 +126,7 @@ fn kind(kind: ObservationKind) -> &'static str {
     }
 }
 
-pub(super) fn divergences(statuses: &[Option<Status>], agreed: &Agreed) -> Vec<Finding> {
+pub(super) fn divergences(statuses: &Reports, agreed: &Agreed) -> Vec<Finding> {
     let mut all = reported(statuses, |it| &it.divergences);
     all.sort_by_key(|(_, one)| Reverse((one.sequence, one.index)));
     let subject = |(_, one): &(u8, &Divergence)| {
@@ -176,8 +176,8 @@ pub(super) fn divergences(statuses: &[Option<Status>], agreed: &Agreed) -> Vec<F
 }
 
 /// Where to find the values that are not shown.
-fn where_to_look(statuses: &[Option<Status>]) -> impl Iterator<Item = String> {
-    let all = || statuses.iter().flatten().flat_map(|it| &it.divergences);
+fn where_to_look(statuses: &Reports) -> impl Iterator<Item = String> {
+    let all = || statuses.present().flat_map(|it| &it.divergences);
     let is_hidden = all().any(|it| it.differs.ours.is_empty());
     let is_long = all().any(|Divergence { differs, .. }| {
         let is_excerpt = differs.ours.starts_with('`');

@@ -1,6 +1,6 @@
 //! The table with one row for each replica.
 
-use byzantine_status::Status;
+use byzantine_status::{Reports, Status};
 use comfy_table::{Table, presets::NOTHING};
 
 const HEADER: [&str; 8] = [
@@ -10,7 +10,7 @@ const HEADER: [&str; 8] = [
 /// The columns that are shown without `--verbose`.
 const COMMON_COLUMNS: usize = 5;
 
-pub(super) fn of(statuses: &[Option<Status>], is_verbose: bool) -> String {
+pub(super) fn of(statuses: &Reports, is_verbose: bool) -> String {
     let columns = if is_verbose {
         HEADER.len()
     } else {
@@ -19,14 +19,10 @@ pub(super) fn of(statuses: &[Option<Status>], is_verbose: bool) -> String {
     let mut table = Table::new();
     table.load_style(NOTHING);
     table.set_header(&HEADER[..columns]);
-    let newest = statuses
-        .iter()
-        .flatten()
-        .map(|it| it.settled_sequence)
-        .max();
-    for (index, status) in statuses.iter().enumerate() {
+    let settled = statuses.settled_sequence();
+    for (index, status) in statuses.asked() {
         match status {
-            Some(status) => table.add_row(&row(status, newest.unwrap_or(0))[..columns]),
+            Some(status) => table.add_row(&row(status, settled)[..columns]),
             None => table.add_row([&index.to_string(), "unreachable"]),
         };
     }

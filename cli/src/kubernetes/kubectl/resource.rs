@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use byzantine_status::GroupSize;
 use serde::{Deserialize, Serialize};
 
 use super::{Kubectl, REQUEST_TIMEOUT, RESOURCE, is_service_name};
@@ -35,6 +36,15 @@ pub(crate) struct ResourceStatus {
     pub(crate) checked_at: Option<String>,
     pub(crate) members: Vec<Member>,
     pub(crate) conditions: Vec<Condition>,
+    replicas: usize,
+    fault_tolerance: Option<usize>,
+}
+
+impl ResourceStatus {
+    /// The size of the membership, once the operator has recorded it.
+    pub(crate) fn size(&self) -> Option<GroupSize> {
+        GroupSize::new(self.replicas, self.fault_tolerance?)
+    }
 }
 
 #[derive(Default, Deserialize)]

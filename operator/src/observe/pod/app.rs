@@ -2,23 +2,19 @@
 
 use std::net::SocketAddr;
 
-use byzantine_status::{Cause, Remedy, without_advice};
+use byzantine_status::{Cause, Remedy, Status as Report, without_advice};
 
 use super::{PodView, Trouble};
-use crate::observe::sidecar_status::{Report, quoted};
 use crate::shared::names;
+use crate::shared::quotation::quoted;
 
 /// The most listening addresses that a message names.
 const NAMED_ADDRESSES: usize = 4;
 
 impl PodView {
     /// What the sidecar reports about an app that keeps this pod from being ready.
-    pub(crate) fn app_trouble(
-        &self,
-        report: &Report,
-        causes: &[Cause],
-        remedy: Option<Remedy>,
-    ) -> Option<Trouble> {
+    pub(crate) fn app_trouble(&self, report: &Report, remedy: Option<Remedy>) -> Option<Trouble> {
+        let causes = report.causes();
         if report.app.replay_mismatch || remedy.is_some() {
             let is_acknowledged = causes.iter().any(|it| it.stopped_write().is_some());
             let remark = match remedy {
@@ -34,7 +30,10 @@ impl PodView {
         if causes.contains(&Cause::AppDown) {
             return Some(self.silent_app(report, causes));
         }
-        let percent = report.app.replay?.percent();
+        // In steps of ten, so that a replay changes the status ten times at most.
+        let replay = report.app.replay?;
+        let tenths = replay.done.saturating_mul(10).checked_div(replay.total);
+        let percent = 10 * tenths.unwrap_or_default().min(9);
         Some(Trouble::Replaying { percent })
     }
 

@@ -1,6 +1,6 @@
 //! Picks the line of a crashed container's output that most likely explains the crash.
 
-use crate::observe::sidecar_status::quoted;
+use crate::shared::quotation::quoted;
 
 const ERROR_WORDS: [&str; 8] = [
     "error",

@@ -7,12 +7,12 @@ use crate::action::Action;
 use crate::observe::adoption::Record;
 use crate::observe::observed::Observed;
 use crate::observe::pod::PodView;
-use crate::observe::sidecar_status::quoted;
 use crate::plan::objects;
 use crate::render::seed;
 use crate::render::seed_pods::{self, COPIER, EXPORTER};
 use crate::shared::containers;
 use crate::shared::object::{Existing, Kind, Object};
+use crate::shared::quotation::quoted;
 
 /// The progress of the container that reads or replaces the files on the Deployment's volume.
 pub(super) enum Outcome {

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use byzantine_proof::{Configuration, Digest};
 use byzantine_resource::MAX_REPLICAS;
+use byzantine_status::VersionPhase;
 use kube::ResourceExt as _;
 
 use super::Adoption;
@@ -20,13 +21,13 @@ use crate::crd::switch::{self, RELEASE_PREFIX, SwitchStatus};
 use crate::observe::adoption::Snapshot;
 use crate::observe::observed::Observed;
 use crate::observe::revisions::Revisions;
-use crate::observe::sidecar_status::{VersionPhase, quoted};
 use crate::plan::objects::delete_owned;
 use crate::plan::{STEADY, finish, follow};
 use crate::render::{seed, seed_pods};
 use crate::report::{self, Activity, Reason};
 use crate::shared::names;
 use crate::shared::object::Kind;
+use crate::shared::quotation::quoted;
 
 /// Seconds to wait for a quorum of equal snapshots, before f+1 suffice.
 const PATIENCE: i64 = 30;

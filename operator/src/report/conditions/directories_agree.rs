@@ -5,9 +5,9 @@
 
 use byzantine_status::inert;
 
-use crate::observe::sidecar_status::quoted;
 use crate::report::wording::listed;
 use crate::report::{Inputs, Reason, Verdict};
+use crate::shared::quotation::quoted;
 
 /// The most files that a message names.
 const NAMED_FILES: usize = 5;

@@ -1,8 +1,8 @@
 //! The condition `KeysPinned`: whether the replicas have the keys that the membership lists.
 
 use byzantine_proof::Configuration;
+use byzantine_status::EnrolmentState;
 
-use crate::observe::sidecar_status::EnrolmentState;
 use crate::report::wording::awaiting_keys;
 use crate::report::{Inputs, Reason, Verdict};
 use crate::situation::ClaimTrouble;
@@ -54,7 +54,9 @@ fn reported(inputs: &Inputs<'_>) -> Option<Verdict> {
             let reason = match enrolment.state {
                 EnrolmentState::KeysLost | EnrolmentState::Refused => Reason::KeyChanged,
                 EnrolmentState::ForeignVolume => Reason::ForeignVolume,
-                EnrolmentState::Other => return None,
+                EnrolmentState::Enrolling
+                | EnrolmentState::Waiting
+                | EnrolmentState::Unreachable => return None,
             };
             let detail = &enrolment.detail;
             Some(Verdict::no(

@@ -8,9 +8,9 @@ use byzantine_status::{LedgerStatus, NotPruning, PruningObstacle};
 
 use super::amend;
 use crate::action::Statement;
-use crate::observe::sidecar_status::quoted;
 use crate::report::wording::named;
 use crate::report::{PruningReason, Verdict};
+use crate::shared::quotation::quoted;
 
 const KIND: &str = "LedgerBounded";
 

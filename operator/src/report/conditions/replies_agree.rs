@@ -1,7 +1,7 @@
 //! The condition `RepliesAgree`: whether the apps of all replicas give the same responses.
 
-use crate::observe::sidecar_status::quoted;
 use crate::report::{Inputs, Reason, Verdict, app_failures, replay, wording};
+use crate::shared::quotation::quoted;
 
 /// Computes the condition.
 pub(in crate::report) fn replies_agree(inputs: &Inputs<'_>) -> Verdict {

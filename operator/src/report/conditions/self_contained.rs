@@ -8,9 +8,9 @@ use byzantine_status::{OutboundStatus, direct_calls};
 
 use super::amend;
 use crate::action::Statement;
-use crate::observe::sidecar_status::quoted;
 use crate::report::wording::named;
 use crate::report::{OutboundReason, Verdict};
+use crate::shared::quotation::quoted;
 
 const KIND: &str = "SelfContained";
 

@@ -87,8 +87,13 @@ async fn observe_and_plan(
         context.metrics.set_service(namespace, name, figures);
         let mut plan = plan(&found.observed);
         if let Some(statement) = &mut plan.statement {
-            report::add_pruning(statement, &found.ledgers);
-            report::add_outbound(statement, &found.outbound);
+            let reports = found.observed.reports.iter();
+            let ledgers = reports
+                .clone()
+                .filter_map(|(by, report)| Some((*by, report.ledger.clone()?)));
+            let outbound = reports.map(|(by, report)| (*by, report.outbound.clone()));
+            report::add_pruning(statement, &ledgers.collect());
+            report::add_outbound(statement, &outbound.collect());
         }
         (plan, found.is_due.then_some(found.observed.now))
     }))

@@ -6,12 +6,12 @@ use std::sync::LazyLock;
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::adoption::AdoptionStage as Stage;
 use byzantine_operator::observe::observed::Observed;
-use byzantine_operator::observe::sidecar_status::{Report, VersionPhase, VersionReport};
 use byzantine_operator::plan::plan;
 use byzantine_operator::runtime::metrics::ServiceFigures;
 use byzantine_operator::shared::object::{Existing, Kind};
 use byzantine_proof::{Configuration, Digest};
 use byzantine_resource::GatewayAccess;
+use byzantine_status::{AppVersionStatus, Status as Report, VersionPhase};
 use serde_json::{Value, json};
 
 use super::members::World;
@@ -251,10 +251,10 @@ impl Namespace {
             let own = report.configuration.as_mut().unwrap();
             own.number = Configuration::parse(&next.text).unwrap().number();
             own.text.clone_from(&next.text);
-            report.app_version = Some(VersionReport {
+            report.app_version = Some(AppVersionStatus {
                 phase: VersionPhase::Paused,
                 snapshot: Some(Digest::of(snapshot.as_bytes()).to_string()),
-                ..VersionReport::default()
+                ..AppVersionStatus::default()
             });
         };
         self.observed

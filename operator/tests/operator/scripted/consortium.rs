@@ -6,9 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::Status;
 use byzantine_operator::observe::observed::Observed;
-use byzantine_operator::observe::sidecar_status::{
-    ConfigurationReport, EnrolmentReport, PeerReport, Report, VersionPhase, VersionReport,
-};
 use byzantine_operator::plan::plan;
 use byzantine_operator::shared::names;
 use byzantine_operator::shared::object::{Existing, Kind};
@@ -16,9 +13,14 @@ use byzantine_proof::{
     Configuration, Digest, HttpSettings, Member, Membership, ReplicaId, SecretKey,
 };
 use byzantine_resource::{Http, MAX_REPLICAS, Spec};
+use byzantine_status::{
+    AppVersionStatus, ConfigurationStatus, EnrolmentStatus, PeerStatus, Status as Report,
+    VersionPhase,
+};
 use serde_json::{Value, json};
 
 use super::kubelet::NAME;
+use super::kubelet::number;
 use super::story::Story;
 use super::{sealing, switch};
 
@@ -325,10 +327,11 @@ impl Site {
         current: Option<&Configuration>,
         linked: &BTreeSet<u32>,
     ) -> Report {
-        let peer = |other: &u32| PeerReport {
-            replica: *other,
+        let peer = |other: &u32| PeerStatus {
+            replica: number(*other),
             connected: true,
             executed_sequence: 100,
+            view: 0,
         };
         let secret = self.secret.as_deref().unwrap();
         let mut parts = json!({"secret": secret, "start": "7", "state": "a", "http": "b"});
@@ -336,27 +339,28 @@ impl Site {
         let version = is_rotating.then(|| self.version(replica, &mut parts));
         let others = linked.iter().filter(|it| **it != replica);
         Report {
-            replica,
+            replica: number(replica),
             behavior: byzantine_behavior::LATEST,
             executed_sequence: 100,
             peers: others.map(peer).collect(),
-            enrolment: current.is_none().then(EnrolmentReport::default),
-            configuration: current.map(|it| ConfigurationReport {
+            enrolment: current.is_none().then(EnrolmentStatus::default),
+            configuration: current.map(|it| ConfigurationStatus {
                 number: it.number(),
                 start: 90,
                 member: self.is_member(replica, current),
                 successor: None,
                 text: it.to_text(),
+                ..ConfigurationStatus::default()
             }),
             fingerprint: serde_json::from_value(parts).unwrap(),
             app_version: version,
-            held_data: Some(byzantine_status::HeldData::default()),
+            held: Some(byzantine_status::HeldData::default()),
             ..Report::default()
         }
     }
 
     /// The app's version in a rotation, which is always ready for the next step.
-    fn version(&self, replica: u32, fingerprint: &mut Value) -> VersionReport {
+    fn version(&self, replica: u32, fingerprint: &mut Value) -> AppVersionStatus {
         let file = sealing::config(&self.observed, replica);
         let label = file["app"]["version"].as_str();
         for (part, value) in sealing::fingerprint(&self.observed, replica) {
@@ -364,11 +368,11 @@ impl Site {
                 fingerprint[part] = json!(value);
             }
         }
-        VersionReport {
+        AppVersionStatus {
             label: label.unwrap_or("initial").to_owned(),
             phase: label.map_or(VersionPhase::Paused, |_| VersionPhase::Passed),
             snapshot: Some("ab".to_owned()),
-            detail: String::new(),
+            ..AppVersionStatus::default()
         }
     }
 

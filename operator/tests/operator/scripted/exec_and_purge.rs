@@ -2,12 +2,12 @@
 
 use byzantine_config::Operation;
 use byzantine_operator::crd::switch::Stage;
-use byzantine_operator::observe::sidecar_status::VersionPhase;
 use byzantine_operator::plan::plan;
 use byzantine_operator::report::notes;
 use byzantine_operator::shared::object::Kind;
 use byzantine_proof::{Change, Configuration};
 use byzantine_resource::{AppRollout, Exec, Purge};
+use byzantine_status::VersionPhase;
 use serde_json::{Value, json};
 
 use super::members::{OLD, World};

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 
 use byzantine_operator::observe::facts::Facts;
-use byzantine_operator::observe::sidecar_status::{PeerReport, Report};
 use byzantine_operator::shared::names;
 use byzantine_operator::shared::object::{Existing, Kind};
 use byzantine_proof::{Member, Membership, Policy, ReplicaId, SecretKey, ServiceName};
+use byzantine_status::{GroupSize, PeerStatus, Reports, Status as Report};
 use serde_json::{Value, json};
 
 use super::cluster::Inner;
@@ -93,13 +93,25 @@ pub(crate) fn is_well(inner: &Inner, ordinal: u32) -> bool {
 }
 
 fn facts_say(inner: &Inner, says: impl Fn(&Facts<'_>) -> bool) -> bool {
-    says(&Facts::new(&reports(inner), 1, 128))
+    says(&facts(&reports(inner)))
+}
+
+fn facts(reports: &BTreeMap<u32, Report>) -> Facts<'_> {
+    let answers = (0..REPLICAS)
+        .map(|ordinal| reports.get(&ordinal))
+        .enumerate();
+    Facts::new(Reports::new(GroupSize::new(4, 1), answers), 128, false)
+}
+
+/// An ordinal as sidecars report it.
+pub(crate) fn number(ordinal: u32) -> u8 {
+    ordinal.try_into().unwrap()
 }
 
 /// Whether the replica that the operator took is back, or nobody could tell.
 fn is_back(inner: &Inner, ordinal: u32) -> bool {
     let reports = reports(inner);
-    let facts = Facts::new(&reports, 1, 128);
+    let facts = facts(&reports);
     let others = (0..REPLICAS).filter(|other| *other != ordinal);
     let voting = others.filter(|other| facts.participates(*other)).count();
     let nobody_tells = !has_membership(inner) || voting + 1 < 3;
@@ -184,18 +196,19 @@ pub(crate) fn reports(inner: &Inner) -> BTreeMap<u32, Report> {
     };
     let running = (0..REPLICAS).filter(|ordinal| runs(inner, *ordinal));
     let report = |replica: u32| Report {
-        replica,
+        replica: number(replica),
         behavior: byzantine_behavior::LATEST,
         executed_sequence: EXECUTED,
         peers: (0..REPLICAS)
             .filter(|peer| *peer != replica)
-            .map(|peer| PeerReport {
-                replica: peer,
+            .map(|peer| PeerStatus {
+                replica: number(peer),
                 connected: runs(inner, peer),
                 executed_sequence: executed(peer),
+                view: 0,
             })
             .collect(),
-        held_data: Some(byzantine_status::HeldData::default()),
+        held: Some(byzantine_status::HeldData::default()),
         ..Report::default()
     };
     running.map(|replica| (replica, report(replica))).collect()

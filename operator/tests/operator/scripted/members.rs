@@ -8,10 +8,6 @@ use byzantine_config::library_of;
 use byzantine_operator::action::Action;
 use byzantine_operator::crd::Status;
 use byzantine_operator::observe::observed::Observed;
-use byzantine_operator::observe::sidecar_status::{
-    ConfigurationReport, DirectoryReport, Divergence, Observation, PeerReport, Report,
-    SuccessorReport,
-};
 use byzantine_operator::plan::plan;
 use byzantine_operator::shared::names;
 use byzantine_operator::shared::object::{Existing, Kind};
@@ -20,10 +16,13 @@ use byzantine_proof::{
     ServiceName,
 };
 use byzantine_resource::{Http, Spec};
-use byzantine_status::{AdoptionDelay, BehaviorAdoption, HeldData};
+use byzantine_status::{
+    AdoptionDelay, BehaviorAdoption, ConfigurationStatus, DirectoryStatus, Divergence, HeldData,
+    Observation, PeerStatus, Status as Report, SuccessorStatus,
+};
 use serde_json::{Value, json};
 
-use super::kubelet::{self, NAME, REPLICAS};
+use super::kubelet::{self, NAME, REPLICAS, number};
 use super::random::Random;
 use super::story::Story;
 
@@ -455,7 +454,7 @@ impl World {
     }
 
     /// What a sidecar says about a conversion, which only a replica with paths to compare can be.
-    fn conversion(&self, replica: u32) -> Option<DirectoryReport> {
+    fn conversion(&self, replica: u32) -> Option<DirectoryStatus> {
         if self.observed.service.spec.rollout.compare_paths.is_empty() {
             return None;
         }
@@ -469,27 +468,27 @@ impl World {
         let is_old = self.pod(replica)["initContainers"][0]["image"] == OLD;
         let adopts = self.has_latest(replica) && self.current().http().behavior != LATEST;
         let peers = running.iter().filter(|it| self.votes(**it));
-        let peer = |replica: &u32| PeerReport {
-            replica: *replica,
+        let peer = |replica: &u32| PeerStatus {
+            replica: number(*replica),
             connected: true,
             executed_sequence: 100,
+            view: 0,
         };
         let runs = |image: &'static str| {
             let all = running.iter();
             all.filter(move |it| self.pod(**it)["containers"][0]["image"] == image)
         };
-        let charge = |replica: &u32| Observation {
-            kind: "wrong-answer".to_owned(),
-            replica: Some(*replica),
+        let charge = |replica: &u32| -> Observation {
+            serde_json::from_value(json!({"kind": "wrong-answer", "replica": replica})).unwrap()
         };
         let divergence = |replica: &u32| Divergence {
-            replica: *replica,
+            replica: number(*replica),
             sequence: 100,
             settled: true,
             ..Divergence::default()
         };
         Report {
-            replica,
+            replica: number(replica),
             executed_sequence: 100,
             peers: peers.map(peer).collect(),
             behavior: self.current().http().behavior,
@@ -503,18 +502,19 @@ impl World {
                 .map(divergence)
                 .collect(),
             observations: runs(OUTVOTED).map(charge).collect(),
-            configuration: Some(ConfigurationReport {
+            configuration: Some(ConfigurationStatus {
                 number: self.current().number(),
                 start: 90,
                 member: self.votes(replica),
-                successor: self.status().successor().map(|it| SuccessorReport {
+                successor: self.status().successor().map(|it| SuccessorStatus {
                     digest: Digest::of(it.text.as_bytes()).to_string(),
-                    ..SuccessorReport::default()
+                    ..SuccessorStatus::default()
                 }),
                 text: self.current().to_text(),
+                ..ConfigurationStatus::default()
             }),
             app_version: Some(super::switch::report(self, replica)),
-            held_data: (!is_old).then(|| self.held_data.get(&replica).cloned().unwrap_or_default()),
+            held: (!is_old).then(|| self.held_data.get(&replica).cloned().unwrap_or_default()),
             fingerprint: super::sealing::fingerprint(&self.observed, replica),
             directory: self.conversion(replica),
             outbound: self.outbound.get(&replica).cloned(),

@@ -53,7 +53,7 @@ fn with_a_new_pod() -> (Observed, u32) {
 fn replacing(mut observed: Observed, left: &[u32]) -> Option<u32> {
     observed.reports.retain(|ordinal, _| left.contains(ordinal));
     for peer in observed.reports.values_mut().flat_map(|it| &mut it.peers) {
-        peer.connected = left.contains(&peer.replica);
+        peer.connected = left.contains(&peer.replica.into());
     }
     let status = plan(&observed).statement.unwrap().status;
     status.replacing.map(|turn| turn.ordinal)

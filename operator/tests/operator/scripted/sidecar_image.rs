@@ -128,7 +128,7 @@ fn no_old_sidecar_meets_a_new_one_if_the_field_is_removed_during_the_rollout() {
 fn one_sidecar_that_poses_as_old_holds_no_rollout() {
     let mut world = upgraded_from(CURRENT);
     let mut rolls_after = |ordinal| {
-        world.observed.reports.get_mut(&ordinal).unwrap().held_data = None;
+        world.observed.reports.get_mut(&ordinal).unwrap().held = None;
         let status = plan(&world.observed).statement.unwrap().status;
         status.replacing.is_some()
     };

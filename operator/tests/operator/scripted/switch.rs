@@ -1,27 +1,28 @@
 //! New versions of the app, with sidecars that react to the name of its image.
 
-use byzantine_operator::observe::sidecar_status::{VersionPhase, VersionReport};
 use byzantine_operator::shared::object::Kind;
 use byzantine_proof::{Change, Configuration, Digest, Handover, Switch};
+use byzantine_status::{AppVersionStatus, VersionPhase};
 use serde_json::json;
 
 use super::members::World;
 
 /// What a replica says about its app.
-pub(crate) fn report(world: &World, replica: u32) -> VersionReport {
+pub(crate) fn report(world: &World, replica: u32) -> AppVersionStatus {
     let (label, current) = (world.label(replica), world.current());
     let phase = match (label == current.app(), current.switch()) {
         (true, None) if world.status().successor().is_some() => VersionPhase::Prepared,
-        (true, None) => VersionPhase::Other,
+        (true, None) => VersionPhase::Serving,
         (true, Some(_)) => VersionPhase::Paused,
         (false, _) if image(world, replica) == "ruin" => VersionPhase::Failed,
         (false, Some(_)) if image(world, replica) == "late" => VersionPhase::Failed,
-        (false, _) if image(world, replica) == "silent" => VersionPhase::Other,
+        (false, _) if image(world, replica) == "silent" => VersionPhase::Serving,
         (false, _) => VersionPhase::Passed,
     };
-    VersionReport {
+    AppVersionStatus {
         label,
         phase,
+        sequence: None,
         snapshot: Some("ab".to_owned()),
         detail: "call 412 gave 201, now 409".to_owned(),
     }

@@ -1,13 +1,13 @@
 //! How far the replicas have come with an approval, from their reports.
 
 use byzantine_cli_base::output::quoted;
-use byzantine_status::{FilesApprovalStatus, Status};
+use byzantine_status::{FilesApprovalStatus, Reports, Status};
 
 use super::plan::Plan;
-use crate::service::admin::{median, points, serves};
+use crate::service::admin::serves;
 
 /// A replica's number, and what it has responded.
-type Report<'a> = (usize, &'a Option<Status>);
+type Report<'a> = (usize, Option<&'a Status>);
 
 /// An approval that some replicas have.
 pub(super) struct Adoption {
@@ -29,10 +29,10 @@ pub(super) enum Progress {
 }
 
 impl Adoption {
-    pub(super) fn new(plan: &Plan, approvers: Vec<usize>, statuses: &[Option<Status>]) -> Self {
+    pub(super) fn new(plan: &Plan, approvers: Vec<usize>, statuses: &Reports) -> Self {
         Self {
             digest: plan.digest.to_string(),
-            needed: median(statuses, |it| it.quorum).clamp(1, approvers.len().max(1)),
+            needed: statuses.size().quorum().clamp(1, approvers.len().max(1)),
             approvers,
         }
     }
@@ -70,17 +70,17 @@ impl Adoption {
 
     fn own<'a>(&self, reports: &[Report<'a>]) -> impl Iterator<Item = (usize, &'a Status)> {
         let own = reports.iter().filter(|it| self.approvers.contains(&it.0));
-        own.filter_map(|(number, status)| Some((*number, (*status).as_ref()?)))
+        own.filter_map(|(number, status)| Some((*number, (*status)?)))
     }
 
     fn approval<'a>(&self, status: &'a Status) -> Option<&'a FilesApprovalStatus> {
-        let approval = points(status)?.approval.as_ref();
+        let approval = status.points()?.approval.as_ref();
         approval.filter(|it| it.digest == self.digest)
     }
 }
 
 fn is_ready(status: &Status) -> bool {
-    serves(status) && points(status).is_none_or(|it| it.remedy.is_none())
+    serves(status) && status.points().is_none_or(|it| it.remedy.is_none())
 }
 
 #[cfg(test)]
@@ -111,7 +111,7 @@ mod tests {
             needed: approvers.len().min(3),
             approvers,
         };
-        let reports: Vec<_> = statuses.iter().enumerate().collect();
+        let reports: Vec<_> = statuses.iter().map(Option::as_ref).enumerate().collect();
         (adoption.progress(&reports), adoption.lines(&reports))
     }
 

@@ -2,16 +2,16 @@
 
 use byzantine_cli_base::output;
 use byzantine_cli_base::output::{quoted, summary};
-use byzantine_status::{PeerSnapshot, Remedy, Status};
+use byzantine_status::{PeerSnapshot, Remedy, Reports, Status};
 
 use super::plan::{halted_files, named, short};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::service::admin::{median, points, remedy, serves, witnesses};
+use crate::service::admin::{has_no_directory, serves};
 
 /// The reports of a running service.
 pub(super) struct Choices<'a> {
-    statuses: &'a [Option<Status>],
+    statuses: &'a Reports,
     /// The arguments that name the service.
     service: &'a str,
 }
@@ -25,14 +25,13 @@ pub(super) struct Preview {
 }
 
 impl<'a> Choices<'a> {
-    pub(super) const fn new(statuses: &'a [Option<Status>], service: &'a str) -> Self {
+    pub(super) const fn new(statuses: &'a Reports, service: &'a str) -> Self {
         Self { statuses, service }
     }
 
     /// Whether a replica can be chosen only in a pause. Without one, all apps have halted already.
     pub(super) fn needs_pause(&self) -> Result<bool, CliError> {
-        let is_other = |it: &&Status| !["Directory", ""].contains(&it.app.state.as_str());
-        if self.reports().filter(is_other).count() >= witnesses(self.statuses) {
+        if has_no_directory(self.statuses) {
             return Err(failure(
                 "the app's state type is not Directory, so it has no files to choose",
                 format!(
@@ -52,8 +51,8 @@ impl<'a> Choices<'a> {
                 Remedy::KeptFiles | Remedy::TrustSnapshot | Remedy::NoCopy
             )
         };
-        let has_plan = remedy(self.statuses).is_some_and(|it| has_plan(it.0));
-        !has_plan && median(self.statuses, |it| it.members) > 1 && self.differ()
+        let has_plan = self.statuses.remedy().is_some_and(|it| has_plan(it.0));
+        !has_plan && self.statuses.size().members() > 1 && self.differ()
     }
 
     /// Lists the choices, and returns the error that asks for one.
@@ -93,7 +92,7 @@ impl<'a> Choices<'a> {
              or on its app's volume, until you delete them."
                 .to_owned(),
         ];
-        if points(status).is_some_and(|it| !it.crash_safe) {
+        if status.points().is_some_and(|it| !it.crash_safe) {
             lines.push(
                 "The app is not declared crash-safe: if it fails to stop, every replica replays the \
                  requests since its last snapshot."
@@ -105,7 +104,7 @@ impl<'a> Choices<'a> {
             .reports()
             .filter(|it| holders.contains(&it.replica) && !has_missed(it));
         let equal = equal.count();
-        let is_trusted = serves(status) && equal <= median(self.statuses, |it| it.fault_tolerance);
+        let is_trusted = serves(status) && equal <= self.statuses.size().faults();
         lines.extend(is_trusted.then(|| {
             format!(
                 "Too few replicas vouch for these files, so this trusts replica {chosen}: if that is \
@@ -118,26 +117,23 @@ impl<'a> Choices<'a> {
 
     fn check_service(&self) -> Result<(), CliError> {
         let service = self.service;
-        if median(self.statuses, |it| it.members) == 1 {
+        if self.statuses.size().members() == 1 {
             return Err(failure(
                 "the service has a single provider, so there are no other files to replace",
                 format!("see `byz status{service}`"),
             ));
         }
         self.check_quorum()?;
-        let cannot_request = self
-            .reports()
-            .filter_map(points)
-            .filter(|it| !it.can_request);
-        if cannot_request.count() >= witnesses(self.statuses) {
+        let cannot_request = |report: &Status| report.points().is_some_and(|own| !own.can_request);
+        if self.statuses.is_said(cannot_request) {
             let next = Remedy::Upgrade.next_step(service);
             return Err(failure("the service's behavior version is below 5", next));
         }
         let is_stuck = |(it, count)| match it {
-            Remedy::KeptFiles => count >= witnesses(self.statuses),
+            Remedy::KeptFiles => count >= self.statuses.witnesses(),
             _ => it == Remedy::TrustSnapshot,
         };
-        if self.differ() || remedy(self.statuses).is_some_and(is_stuck) {
+        if self.differ() || self.statuses.remedy().is_some_and(is_stuck) {
             return Ok(());
         }
         Err(failure(
@@ -150,8 +146,8 @@ impl<'a> Choices<'a> {
     }
 
     fn check_quorum(&self) -> Result<(), CliError> {
-        let count = self.reports().filter_map(points).count();
-        let quorum = median(self.statuses, |it| it.quorum);
+        let count = self.reports().filter_map(Status::points).count();
+        let quorum = self.statuses.size().quorum();
         if count >= quorum {
             return Ok(());
         }
@@ -186,7 +182,7 @@ impl<'a> Choices<'a> {
     /// that beside a quorum of others.
     fn differ(&self) -> bool {
         let all: Vec<&PeerSnapshot> = self.reports().filter_map(newest).collect();
-        let quorum = median(self.statuses, |it| it.quorum);
+        let quorum = self.statuses.size().quorum();
         let has_rival = |one: &&PeerSnapshot| {
             let is_rival =
                 |it: &&PeerSnapshot| it.ordinal == one.ordinal && it.digest != one.digest;
@@ -206,7 +202,7 @@ impl<'a> Choices<'a> {
             files if files.is_empty() => "the replicas' files:".to_owned(),
             files => format!("the replicas' files differ in {files}:"),
         }];
-        let members = (0..=u8::MAX).take(median(self.statuses, |it| it.members));
+        let members = (0..=u8::MAX).take(self.statuses.size().members());
         lines.extend(members.map(|replica| {
             let status = self.reports().find(|it| it.replica == replica);
             let known =
@@ -245,25 +241,21 @@ impl<'a> Choices<'a> {
     }
 
     fn reports(&self) -> impl Iterator<Item = &'a Status> + use<'a> {
-        self.statuses.iter().flatten()
+        self.statuses.present()
     }
 }
 
 /// Whether f+1 replicas have a certified snapshot with this call.
-pub(super) fn is_certified(statuses: &[Option<Status>], call: u64) -> bool {
-    let all = statuses
-        .iter()
-        .flatten()
-        .filter_map(|it| it.directory.as_ref());
-    all.filter(|it| it.certified_ordinal >= Some(call)).count() >= witnesses(statuses).max(1)
+pub(super) fn is_certified(statuses: &Reports, call: u64) -> bool {
+    statuses.reached(|report| report.directory.as_ref()?.certified_ordinal) >= Some(call)
 }
 
 fn has_missed(status: &Status) -> bool {
-    points(status).is_some_and(|it| it.vouches == Some(false))
+    status.points().is_some_and(|it| it.vouches == Some(false))
 }
 
 fn newest(status: &Status) -> Option<&PeerSnapshot> {
-    points(status)?.newest.as_ref()
+    status.points()?.newest.as_ref()
 }
 
 #[cfg(test)]
@@ -274,7 +266,11 @@ mod tests {
 
     /// A replica serves with the snapshot of its letter, is silent (`-`), or has halted without a
     /// write (`!`).
-    fn statuses(letters: &str) -> Vec<Option<Status>> {
+    fn statuses(letters: &str) -> Reports {
+        Reports::of_addresses(answers(letters))
+    }
+
+    fn answers(letters: &str) -> Vec<Option<Status>> {
         let status = |(replica, letter): (u8, char)| {
             let points = if letter == '!' {
                 json!({"canRequest": true, "remedy": "Repair",
@@ -323,11 +319,13 @@ mod tests {
             let error = Choices::new(&statuses(letters), "").preview(0).unwrap_err();
             assert!(error.to_string().contains(expected), "{letters}: {error}");
         }
-        let mut memory = statuses("abcd");
+        let mut memory = answers("abcd");
         for status in memory.iter_mut().flatten() {
             "Memory".clone_into(&mut status.app.state);
         }
-        let error = Choices::new(&memory, "").needs_pause().unwrap_err();
+        let error = Choices::new(&Reports::of_addresses(memory), "")
+            .needs_pause()
+            .unwrap_err();
         assert!(error.to_string().contains("not Directory"), "{error}");
     }
 

@@ -4,13 +4,14 @@ use std::time::{Duration, Instant};
 
 use byzantine_cli_base::output;
 use byzantine_cli_base::output::prompt;
-use byzantine_status::Status;
+use byzantine_status::{Reports, Status};
 
 use super::plan::{Choice, has_shown_files, named};
 use super::{PERIOD, TIMEOUT};
 use crate::commands::recover::RecoverArguments;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
+use crate::service::admin;
 use crate::service::error::ServiceError;
 use crate::service::target::{Order, Replicas};
 
@@ -20,10 +21,10 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 /// The replicas' reports, once no better files are to be expected.
 pub(super) async fn gather(
     replicas: &Replicas,
-    mut statuses: Vec<Option<Status>>,
+    mut statuses: Reports,
     choice: &Choice<'_>,
     arguments: &RecoverArguments,
-) -> Result<Vec<Option<Status>>, CliError> {
+) -> Result<Reports, CliError> {
     let serving = choice.apps_to_stop(&statuses);
     if !serving.is_empty() {
         output::print(format_args!(
@@ -52,7 +53,7 @@ pub(super) async fn gather(
             };
             is_open && !has_shown_files(it) && (is_asked || !is_up) && began.elapsed() < limit
         };
-        let awaited = statuses.iter().flatten().filter(is_awaited);
+        let awaited = statuses.present().filter(is_awaited);
         let awaited: Vec<u8> = awaited.map(|it| it.replica).collect();
         // The others learn of a stopped app a moment later.
         if awaited.is_empty() && shown.is_empty() {
@@ -67,12 +68,7 @@ pub(super) async fn gather(
     }
 }
 
-pub(super) async fn ask(replicas: &Replicas) -> Result<Vec<Option<Status>>, CliError> {
-    let statuses = replicas.ask::<Status>("/status").await;
-    let mut statuses = statuses.map_err(|attempts| ServiceError::NoReplica { attempts })?;
-    // A faulty replica must not speak in another's name.
-    for (number, status) in replicas.numbers().zip(&mut statuses) {
-        status.take_if(|it| usize::from(it.replica) != number);
-    }
-    Ok(statuses)
+pub(super) async fn ask(replicas: &Replicas) -> Result<Reports, CliError> {
+    let statuses = admin::reports(replicas, "/status").await;
+    Ok(statuses.map_err(|attempts| ServiceError::NoReplica { attempts })?)
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use byzantine_cli_base::output;
 use byzantine_cli_base::output::prompt;
-use byzantine_status::Status;
+use byzantine_status::{Reports, Status};
 use futures_util::future::join_all;
 
 use super::adoption::Adoption;
@@ -19,7 +19,6 @@ use crate::commands::recover::RecoverArguments;
 use crate::commands::recover::consent::Consent;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::service::admin::{median, points, witnesses};
 use crate::service::target::{Order, Replicas};
 
 /// The default of `--timeout`, which limits the whole pause.
@@ -48,7 +47,7 @@ struct Pause<'a> {
 pub(super) async fn choose(
     replicas: &Replicas,
     choice: &Choice<'_>,
-    (chosen, statuses): (u8, &[Option<Status>]),
+    (chosen, statuses): (u8, &Reports),
     arguments: &RecoverArguments,
 ) -> Result<(), CliError> {
     let preview = Choices::new(statuses, choice.service).preview(chosen)?;
@@ -68,11 +67,7 @@ pub(super) async fn choose(
         replicas,
         choice,
         chosen,
-        asked: statuses
-            .iter()
-            .flatten()
-            .map(|it| it.replica.into())
-            .collect(),
+        asked: statuses.present().map(|it| it.replica.into()).collect(),
         covering: last_call(&statuses),
         consent,
     };
@@ -132,9 +127,9 @@ impl Pause<'_> {
         let reach = Reach::new(&plan, self.choice);
         wait(self.replicas, &adoption, reach, timeout).await?;
         // An adoption lies after the restart point of the pause.
-        let point = ordinal(&statuses, |it| it.directory.as_ref()?.snapshot_ordinal);
+        let point = statuses.reached(|it| it.directory.as_ref()?.snapshot_ordinal);
         let statuses = ask(self.replicas).await?;
-        if is_certified(&statuses, point.saturating_add(1)) {
+        if is_certified(&statuses, point.unwrap_or(0).saturating_add(1)) {
             Ok(RECOVERED)
         } else if is_certified(&statuses, self.covering) {
             Ok(AGREED)
@@ -147,7 +142,7 @@ impl Pause<'_> {
     }
 
     /// The plan, once the chosen replica and a quorum have stopped. `None` if their files agree.
-    async fn gather(&self) -> Result<Option<(Plan, Vec<Option<Status>>)>, CliError> {
+    async fn gather(&self) -> Result<Option<(Plan, Reports)>, CliError> {
         let (began, mut requested, mut limit) = (Instant::now(), None::<Instant>, None);
         loop {
             // The sidecars have seen the request for the pause before that for its restart point.
@@ -157,9 +152,9 @@ impl Pause<'_> {
                 return Ok(None);
             }
             self.check_point(&statuses)?;
-            let reports = || statuses.iter().flatten();
-            let halted = reports().filter_map(|it| points(it)?.remedy).count();
-            let has_quorum = halted >= median(&statuses, |it| it.quorum);
+            let reports = || statuses.present();
+            let halted = reports().filter_map(Status::remedy).count();
+            let has_quorum = halted >= statuses.size().quorum();
             // The others have as many files as those that have stopped, but may be faulty.
             let since_start = began.elapsed();
             limit = limit.or(has_quorum.then(|| since_start + since_start.max(PATIENCE)));
@@ -182,10 +177,9 @@ impl Pause<'_> {
         }
     }
 
-    fn check_point(&self, statuses: &[Option<Status>]) -> Result<(), CliError> {
-        let all = statuses.iter().flatten().filter_map(points);
-        let skipping = all.filter(|it| it.skipped_ordinal >= Some(self.covering));
-        if skipping.count() < witnesses(statuses) {
+    fn check_point(&self, statuses: &Reports) -> Result<(), CliError> {
+        let skipped = statuses.reached(|report| report.points()?.skipped_ordinal);
+        if skipped < Some(self.covering) {
             return Ok(());
         }
         Err(failure(
@@ -202,14 +196,8 @@ impl Pause<'_> {
     }
 }
 
-fn last_call(statuses: &[Option<Status>]) -> u64 {
-    ordinal(statuses, |it| Some(points(it)?.last_call))
-}
-
 /// The latest call that f+1 replicas report, so that a faulty one cannot name one that never comes.
-fn ordinal(statuses: &[Option<Status>], call: fn(&Status) -> Option<u64>) -> u64 {
-    let mut calls: Vec<u64> = statuses.iter().flatten().filter_map(call).collect();
-    calls.sort_unstable_by(|one, other| other.cmp(one));
-    let place = witnesses(statuses).saturating_sub(1);
-    calls.get(place).copied().unwrap_or(0)
+fn last_call(statuses: &Reports) -> u64 {
+    let reached = statuses.reached(|report| Some(report.points()?.last_call));
+    reached.unwrap_or(0)
 }

@@ -10,11 +10,10 @@ use byzantine_behavior::Feature;
 use byzantine_cli_base::output::{quoted, summary};
 use byzantine_proof::Digest;
 use byzantine_recovery::{ChosenCopy, KeptCopy, choose_copy, excuse_outvoted, needs_serving_files};
-use byzantine_status::{FileGroup, KeptFiles, PeerSnapshot, PointStatus, Remedy, Status};
+use byzantine_status::{FileGroup, KeptFiles, PeerSnapshot, PointStatus, Remedy, Reports, Status};
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::service::admin::{median, points, remedy, witnesses};
 use crate::service::target::Order;
 
 /// How many digits of a digest tell copies apart in the list.
@@ -86,8 +85,8 @@ impl Choice<'_> {
     }
 
     /// From the files that the replicas have named in a pause.
-    pub(super) fn of_paused(&self, statuses: &[Option<Status>]) -> Result<Plan, CliError> {
-        let weak_quorum = median(statuses, |it| it.fault_tolerance).saturating_add(1);
+    pub(super) fn of_paused(&self, statuses: &Reports) -> Result<Plan, CliError> {
+        let weak_quorum = statuses.size().faults() + 1;
         // A replica that has yet to stop is no reason to wait.
         self.of_copies(copies_in(statuses), 0, weak_quorum)
     }
@@ -118,8 +117,8 @@ impl Choice<'_> {
     }
 
     /// The replicas whose serving apps must be stopped for their files before there is a plan.
-    pub(super) fn apps_to_stop(&self, statuses: &[Option<Status>]) -> Vec<u8> {
-        let weak_quorum = median(statuses, |it| it.fault_tolerance).saturating_add(1);
+    pub(super) fn apps_to_stop(&self, statuses: &Reports) -> Vec<u8> {
+        let weak_quorum = statuses.size().faults() + 1;
         let all = copies_in(statuses);
         // A digest that no copy has is a mistake, and must not cost the last app that serves.
         let is_unknown = |named: Digest| all.iter().all(|it| it.digest != named.to_string());
@@ -127,24 +126,21 @@ impl Choice<'_> {
             return Vec::new();
         }
         let copies = self.judged(&all, weak_quorum);
-        let reports = || statuses.iter().flatten();
-        let halted = reports().filter_map(|it| points(it)?.remedy).count();
-        let (best, quorum) = (
-            choose_copy(&copies, weak_quorum),
-            median(statuses, |it| it.quorum),
-        );
-        let is_needed = remedy(statuses).is_none_or(|it| it.0 == Remedy::KeptFiles)
+        let reports = || statuses.present();
+        let halted = reports().filter_map(Status::remedy).count();
+        let (best, quorum) = (choose_copy(&copies, weak_quorum), statuses.size().quorum());
+        let is_needed = statuses.remedy().is_none_or(|it| it.0 == Remedy::KeptFiles)
             && needs_serving_files(best.as_ref(), halted, quorum);
         let serving =
-            reports().filter(|it| is_needed && points(it).is_some_and(|it| it.files_needed));
+            reports().filter(|it| is_needed && it.points().is_some_and(|it| it.files_needed));
         serving.map(|it| it.replica).collect()
     }
 
-    pub(super) fn of_running(&self, statuses: &[Option<Status>]) -> Result<Plan, CliError> {
-        let weak_quorum = median(statuses, |it| it.fault_tolerance).saturating_add(1);
-        let members = median(statuses, |it| it.members);
+    pub(super) fn of_running(&self, statuses: &Reports) -> Result<Plan, CliError> {
+        let weak_quorum = statuses.size().faults() + 1;
+        let members = statuses.size().members();
         let refused = "the service does not need its kept files";
-        match remedy(statuses) {
+        match statuses.remedy() {
             None => Err(failure(
                 format!("{refused}: no replica reports a Directory app whose replay differs"),
                 format!(
@@ -154,7 +150,7 @@ impl Choice<'_> {
                 ),
             )),
             Some((Remedy::TrustSnapshot, _)) => self.of_snapshots(statuses),
-            Some((Remedy::KeptFiles | Remedy::NoCopy, count)) if count < witnesses(statuses) => {
+            Some((Remedy::KeptFiles | Remedy::NoCopy, count)) if count < statuses.witnesses() => {
                 let why = "too few replicas report that their replays differ";
                 Err(failure(why, Remedy::Wait.next_step(self.service)))
             }
@@ -251,12 +247,12 @@ impl Choice<'_> {
         allowed.filter_map(judge).collect()
     }
 
-    fn of_snapshots(&self, statuses: &[Option<Status>]) -> Result<Plan, CliError> {
-        let is_stuck =
-            |it: &Status| points(it).is_some_and(|it| it.remedy == Some(Remedy::TrustSnapshot));
-        let stuck = |it: &Option<Status>| it.clone().filter(is_stuck);
-        let stuck: Vec<_> = statuses.iter().map(stuck).collect();
-        let all = claims(&stuck, |it| &it.snapshots, |it| it.replica, false);
+    fn of_snapshots(&self, statuses: &Reports) -> Result<Plan, CliError> {
+        fn offered(points: &PointStatus) -> &[PeerSnapshot] {
+            let is_stuck = points.remedy == Some(Remedy::TrustSnapshot);
+            if is_stuck { &points.snapshots } else { &[] }
+        }
+        let all = claims(statuses, offered, |it| it.replica, false);
         let parsed =
             |it: &PeerSnapshot| Some((it.replica, Digest::from_hex(&it.digest)?, it.ordinal));
         let all: Vec<_> = all.iter().filter_map(parsed).collect();
@@ -275,7 +271,12 @@ impl Choice<'_> {
         let Some(&(replica, digest, finished)) = allowed.max_by_key(rank) else {
             return Err(self.nothing_left(&lines));
         };
-        let only: Vec<u8> = stuck.iter().flatten().map(|it| it.replica).collect();
+        let is_stuck = |report: &&Status| report.remedy() == Some(Remedy::TrustSnapshot);
+        let only: Vec<u8> = statuses
+            .present()
+            .filter(is_stuck)
+            .map(|it| it.replica)
+            .collect();
         let outlook = format!(
             "None is agreed, so this trusts replica {replica}: if it is faulty, {} may get a wrong \
              state.",
@@ -291,7 +292,7 @@ impl Choice<'_> {
             holders: holders.map(|it| it.0).collect(),
             outlook,
             // So many replicas could outvote those that have the right state.
-            may_lose: only.len() > median(statuses, |it| it.fault_tolerance),
+            may_lose: only.len() > statuses.size().faults(),
             loses: false,
             finished,
             lacks_write: false,
@@ -351,20 +352,21 @@ impl Choice<'_> {
 /// Whether a replica has named its kept files, or has halted without any.
 pub(super) fn has_shown_files(status: &Status) -> bool {
     let is_own = |it: &KeptFiles| it.replica == status.replica;
-    points(status).is_some_and(|it| it.remedy.is_some() || it.copies.iter().any(is_own))
+    status
+        .points()
+        .is_some_and(|it| it.remedy.is_some() || it.copies.iter().any(is_own))
 }
 
 /// The kept files of a replica whose app has halted.
 pub(super) fn halted_files(status: &Status) -> Option<&KeptFiles> {
-    let points = points(status).filter(|it| it.remedy.is_some())?;
+    let points = status.points().filter(|it| it.remedy.is_some())?;
     points.copies.iter().find(|it| it.replica == status.replica)
 }
 
-fn copies_in(statuses: &[Option<Status>]) -> Vec<KeptFiles> {
+fn copies_in(statuses: &Reports) -> Vec<KeptFiles> {
     let all = claims(statuses, |it| &it.copies, |it| it.replica, true);
-    let behavior = median(statuses, |it| it.behavior as usize);
-    let quorum = median(statuses, |it| it.quorum);
-    excused(all, behavior.try_into().unwrap_or(0), quorum)
+    let behavior = statuses.reached(|report| Some(report.behavior));
+    excused(all, behavior.unwrap_or(0), statuses.size().quorum())
 }
 
 /// Rule 89: an outvoted app keeps serving, so that says nothing against files that a quorum has.
@@ -409,24 +411,26 @@ fn group(copy: &KeptFiles, number: u8) -> Option<&FileGroup> {
 /// What is reported about each replica, once. With `own_word`, a replica that has responded speaks
 /// for itself. Of any other, f+1 must report the same, or all that report such a list.
 fn claims<T: Clone + PartialEq>(
-    statuses: &[Option<Status>],
-    list: fn(&PointStatus) -> &Vec<T>,
+    statuses: &Reports,
+    list: fn(&PointStatus) -> &[T],
     about: fn(&T) -> u8,
     own_word: bool,
 ) -> Vec<T> {
-    let reports = || statuses.iter().flatten();
-    let lists = || reports().filter_map(points).map(list);
-    let needed = witnesses(statuses).min(lists().filter(|it| !it.is_empty()).count());
+    let reports = || statuses.present();
+    let lists = || reports().filter_map(Status::points).map(list);
+    let needed = statuses
+        .witnesses()
+        .min(lists().filter(|it| !it.is_empty()).count());
     let claim = |replica: u8| {
         let is_about = |it: &&T| about(it) == replica;
         if let Some(own) = reports().find(|it| own_word && it.replica == replica) {
-            return list(points(own)?).iter().find(is_about).cloned();
+            return list(own.points()?).iter().find(is_about).cloned();
         }
         let said: Vec<&T> = lists().filter_map(|it| it.iter().find(is_about)).collect();
         let is_confirmed = |one: &&&T| said.iter().filter(|it| it == one).count() >= needed;
         said.iter().find(is_confirmed).map(|it| (*it).clone())
     };
-    let members = median(statuses, |it| it.members);
+    let members = statuses.size().members();
     let named: BTreeSet<u8> = lists().flatten().map(about).collect();
     let named = named.into_iter().filter(|it| usize::from(*it) < members);
     named.filter_map(claim).collect()

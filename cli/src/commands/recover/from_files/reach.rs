@@ -3,14 +3,13 @@
 use std::time::Instant;
 
 use byzantine_cli_base::output;
-use byzantine_status::{PointStatus, Remedy, Status};
+use byzantine_status::{PointStatus, Remedy, Reports, Status};
 
 use super::PERIOD;
 use super::gathering::{PATIENCE, ask};
 use super::plan::{Choice, Plan, named};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
-use crate::service::admin::{median, points};
 use crate::service::target::Replicas;
 
 /// Watches whether enough replicas hear of the files of a plan.
@@ -34,7 +33,7 @@ impl<'a> Reach<'a> {
     pub(super) async fn confirm(
         mut self,
         replicas: &Replicas,
-        statuses: &[Option<Status>],
+        statuses: &Reports,
     ) -> Result<(), CliError> {
         self.check(statuses)?;
         if self.since.is_some() {
@@ -50,7 +49,7 @@ impl<'a> Reach<'a> {
     }
 
     /// Fails once too few have heard of the files for so long that no report is still on its way.
-    pub(super) fn check(&mut self, statuses: &[Option<Status>]) -> Result<(), CliError> {
+    pub(super) fn check(&mut self, statuses: &Reports) -> Result<(), CliError> {
         let Some(deaf) = self.cut_off(statuses) else {
             self.since = None;
             return Ok(());
@@ -67,11 +66,11 @@ impl<'a> Reach<'a> {
 
     /// Whether a replica has an approval of the files, and not yet the files.
     pub(super) fn is_fetching(&self, status: &Status) -> bool {
-        points(status).and_then(|it| self.fetches(it)) == Some(true)
+        status.points().and_then(|it| self.fetches(it)) == Some(true)
     }
 
     /// First the way that keeps the files, and then the other one with its cost.
-    pub(super) fn advice(&self, statuses: &[Option<Status>]) -> String {
+    pub(super) fn advice(&self, statuses: &Reports) -> String {
         let holders = named(&self.plan.holders);
         let first = format!(
             "restore the connection of {holders} to the others, and run this again; that keeps \
@@ -105,14 +104,18 @@ impl<'a> Reach<'a> {
 
     /// The replicas that need the files and hear of none, if the rest are too few. Replicas that do
     /// not respond count for the rest, unless nobody else is visible, as on a plain host.
-    pub(super) fn cut_off(&self, statuses: &[Option<Status>]) -> Option<Vec<u8>> {
+    pub(super) fn cut_off(&self, statuses: &Reports) -> Option<Vec<u8>> {
         let is_deaf = |it: &&Status| {
-            self.plan.is_for(it.replica.into()) && points(it).is_some_and(|it| self.is_deaf(it))
+            self.plan.is_for(it.replica.into()) && it.points().is_some_and(|it| self.is_deaf(it))
         };
-        let deaf = statuses.iter().flatten().filter(is_deaf);
+        let deaf = statuses.present().filter(is_deaf);
         let deaf: Vec<u8> = deaf.map(|it| it.replica).collect();
-        let asked = self.plan.only.as_ref().map_or(statuses.len(), Vec::len);
-        let needed = median(statuses, |it| it.quorum).min(asked);
+        let asked = self
+            .plan
+            .only
+            .as_ref()
+            .map_or(statuses.asked().len(), Vec::len);
+        let needed = statuses.size().quorum().min(asked);
         (asked < needed + deaf.len()).then_some(deaf)
     }
 

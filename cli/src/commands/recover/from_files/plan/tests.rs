@@ -24,7 +24,11 @@ fn copies(digits: &str) -> Vec<Value> {
 }
 
 /// Four members, of which those with a report respond.
-fn statuses(points: &[Value]) -> Vec<Option<Status>> {
+fn statuses(points: &[Value]) -> Reports {
+    of_behavior(byzantine_behavior::LATEST, points)
+}
+
+fn of_behavior(behavior: u32, points: &[Value]) -> Reports {
     let status = |(replica, points): (u8, &Value)| {
         (!points.is_null()).then(|| Status {
             replica,
@@ -32,11 +36,11 @@ fn statuses(points: &[Value]) -> Vec<Option<Status>> {
             fault_tolerance: 1,
             quorum: 3,
             directory: serde_json::from_value(json!({"points": points})).unwrap(),
-            behavior: byzantine_behavior::LATEST,
+            behavior,
             ..Status::default()
         })
     };
-    (0..).zip(points).map(status).collect()
+    Reports::of_addresses((0..).zip(points).map(status).collect())
 }
 
 fn stuck(copies: &[Value]) -> Value {
@@ -138,14 +142,12 @@ fn the_sidecars_may_skip_their_check_only_for_a_loss_that_the_plan_names() {
         for copy in &mut copies {
             copy[field] = value.clone();
         }
-        let mut statuses = statuses(&vec![stuck(&copies); 4]);
-        for status in statuses
-            .iter_mut()
-            .flatten()
-            .filter(|_| field == "outvoted")
-        {
-            status.behavior = 7;
-        }
+        let behavior = if field == "outvoted" {
+            7
+        } else {
+            byzantine_behavior::LATEST
+        };
+        let statuses = of_behavior(behavior, &vec![stuck(&copies); 4]);
         let plan = ANY.of_running(&statuses).unwrap();
         assert!(plan.may_lose && plan.text.contains(warning), "{plan:?}");
         assert_eq!(plan.order(), order('a', 5, accepts_loss));
@@ -324,10 +326,7 @@ fn outvoted_apps_with_equal_files_lose_nothing_where_a_quorum_gives_each_respons
         for copy in &mut copies {
             copy["outvoted"] = json!(true);
         }
-        let mut statuses = statuses(&vec![stuck(&copies); 4]);
-        for status in statuses.iter_mut().flatten() {
-            status.behavior = behavior;
-        }
+        let statuses = of_behavior(behavior, &vec![stuck(&copies); 4]);
         assert_eq!(
             ANY.of_running(&statuses).unwrap().may_lose,
             may_lose,

@@ -1,31 +1,48 @@
-//! Reads the list of causes of any sidecar: also a later or a faulty one.
+//! Reads the status of any sidecar. What a later or a faulty one has sent is skipped, so that the rest
+//! stays readable.
 
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 
 use crate::cause::Cause;
 
-/// Skips what a later or a faulty sidecar has sent, so that the rest of its status stays readable.
-///
-/// # Errors
-/// Only if the document is malformed.
-pub fn known_causes<'de, D: Deserializer<'de>>(
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum Read<T> {
+    Known(T),
+    Other(IgnoredAny),
+}
+
+impl<T> Read<T> {
+    fn known(self) -> Option<T> {
+        match self {
+            Self::Known(value) => Some(value),
+            Self::Other(_) => None,
+        }
+    }
+}
+
+/// The value, or else the default.
+pub(crate) fn known<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(
+    deserializer: D,
+) -> Result<T, D::Error> {
+    Ok(Read::deserialize(deserializer)?.known().unwrap_or_default())
+}
+
+/// The readable items of a list.
+pub(crate) fn known_items<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    deserializer: D,
+) -> Result<Vec<T>, D::Error> {
+    let items: Vec<Read<T>> = known(deserializer)?;
+    Ok(items.into_iter().filter_map(Read::known).collect())
+}
+
+/// The readable causes, or `None` without a list.
+pub(crate) fn known_causes<'de, D: Deserializer<'de>>(
     deserializer: D,
 ) -> Result<Option<Vec<Cause>>, D::Error> {
-    #[derive(Deserialize)]
-    #[serde(untagged)]
-    enum Read<T> {
-        Known(T),
-        Other(IgnoredAny),
-    }
-    let Read::Known(list) = Read::<Vec<_>>::deserialize(deserializer)? else {
-        return Ok(None);
-    };
-    let known = list.into_iter().filter_map(|it| match it {
-        Read::Known(cause) => Some(cause),
-        Read::Other(_) => None,
-    });
-    Ok(Some(known.collect()))
+    let items: Option<Vec<Read<Cause>>> = known(deserializer)?;
+    Ok(items.map(|items| items.into_iter().filter_map(Read::known).collect()))
 }
 
 #[cfg(test)]
@@ -47,6 +64,22 @@ mod tests {
         }
         let status: Status = serde_json::from_str(&status.to_string()).unwrap();
         status.causes().to_vec()
+    }
+
+    #[test]
+    fn the_words_of_a_later_release_hide_nothing_else() {
+        let mut status = json!(Status::default());
+        let later = json!({
+            "view": 7, "colour": "red", "enrolment": {"state": "Dreaming", "detail": "why"},
+            "observations": [{"kind": "dreamy"}, {"kind": "slow"}],
+            "appVersion": {"label": "v2", "phase": "Dreaming"},
+            "behaviorAdoption": 1, "outbound": 1, "heldData": 1, "ledger": 1,
+        });
+        byzantine_test_support::causes::merge(&mut status, &later);
+        let status: Status = serde_json::from_str(&status.to_string()).unwrap();
+        assert_eq!((status.view, status.observations.len()), (7, 1));
+        assert_eq!(status.enrolment.unwrap().detail, "why");
+        assert_eq!(status.app_version.unwrap().label, "v2");
     }
 
     #[test]
