@@ -79,6 +79,8 @@ mod stand_in;
 #[cfg(target_os = "linux")]
 mod status;
 mod status_differences;
+#[cfg(target_os = "linux")]
+mod status_of_a_run;
 mod verify_vectors;
 
 #[allow(dead_code, reason = "the proof crate's tests use the rest")]

@@ -202,10 +202,26 @@ impl Telemetry {
         for now in &mut all {
             let before = known.iter().find(|it| it.name == now.name);
             now.last_tick_ms = now.last_tick_ms.or(before.and_then(|it| it.last_tick_ms));
+            (now.last_status, now.failed_ticks) =
+                before.map_or_default(|job| (job.last_status, job.failed_ticks));
         }
         if *known != all {
             self.metrics.set_schedules(known, &all);
             *known = all;
+        }
+    }
+
+    /// Notes certified responses to ticks, each with its schedule's name and its status code. They
+    /// are read only if the service has schedules.
+    pub fn note_ticks(&self, responses: impl Iterator<Item = (String, u16)>) {
+        if lock(&self.seen).schedules.is_empty() {
+            return;
+        }
+        for (name, status) in responses {
+            let schedules = &mut lock(&self.seen).schedules;
+            if let Some(job) = schedules.iter_mut().find(|job| job.name == name) {
+                job.note_response(status);
+            }
         }
     }
 

@@ -117,7 +117,7 @@ impl Notices {
         });
     }
 
-    /// Reads only the leaves that can be among the recent calls.
+    /// Reads only the leaves that can be among the recent calls, and those of ticks.
     pub(super) fn certified(&self, settled: &Settled) {
         // The requests are in the order of their leaves, but not all have made one.
         let requests = settled.requests.iter().rev();
@@ -132,6 +132,14 @@ impl Notices {
         let calls: Vec<_> = calls.collect();
         self.telemetry
             .note_calls(calls.into_iter().rev(), settled.time.0);
+        let ticks = settled.requests.iter().filter_map(|request| {
+            let request = Request::decode(request)?;
+            let (tick, key) = (request.tick()?, request.key_hash()?);
+            let mut calls = settled.answers.iter().filter(|one| one.call.is_some());
+            let answer = calls.find(|one| one.key_hash == key)?;
+            Some((tick.name().to_owned(), leaf(&answer.answer)?.status))
+        });
+        self.telemetry.note_ticks(ticks);
     }
 
     /// `take` gets f.

@@ -38,6 +38,7 @@ use super::shared::{Crash, Phase, Shared};
 use super::version::Version;
 use crate::client::http_client::parse_url;
 use crate::error::CliError;
+use crate::service::lost_files::Loss;
 
 /// How long a sidecar may take to answer what it accepted.
 const SIDECAR_STOP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -73,6 +74,10 @@ pub(super) struct ProcessMonitor {
     backoff: Backoff,
     shared: Arc<Shared>,
     app: Option<AppState>,
+    /// The data directory of the run.
+    service: PathBuf,
+    /// Whether the loss of its replica's files has been reported.
+    has_mentioned_loss: bool,
 }
 
 /// What only apps have.
@@ -121,6 +126,8 @@ impl ProcessMonitor {
             until: Phase::StoppingApps,
             backoff: Backoff::new(false),
             shared: Arc::clone(shared),
+            service: run.path().to_owned(),
+            has_mentioned_loss: false,
             app: Some(AppState {
                 instance: run.replica(replica).instance(),
                 data: run.replica(replica).app(),
@@ -161,6 +168,8 @@ impl ProcessMonitor {
             until: Phase::StoppingSidecars,
             backoff: Backoff::new(meant_to),
             shared: Arc::clone(shared),
+            service: run.path().to_owned(),
+            has_mentioned_loss: false,
             app: None,
         })
     }
@@ -270,10 +279,23 @@ impl ProcessMonitor {
     }
 
     async fn is_stopped_after_failed_start(&mut self, error: &CliError) -> bool {
-        let text = format!("cannot restart {} yet: {error}", self.launch.what);
-        self.shared.console.warn(text).await;
+        if !self.mention_loss().await {
+            let text = format!("cannot restart {} yet: {error}", self.launch.what);
+            self.shared.console.warn(text).await;
+        }
         let pause = self.backoff.crashed(Instant::now()).unwrap_or_default();
         self.is_stopped_within(pause).await
+    }
+
+    /// Tells whether the replica's files are gone. Its sidecar's monitor reports that once.
+    async fn mention_loss(&mut self) -> bool {
+        let loss = Loss::of(&self.service, self.replica);
+        let is_known = std::mem::replace(&mut self.has_mentioned_loss, loss.is_some());
+        if let Some(Loss { cause, next, .. }) = loss.filter(|_| self.app.is_none() && !is_known) {
+            let text = format!("{cause}\n  next: {next}");
+            self.shared.console.warn(text).await;
+        }
+        self.has_mentioned_loss
     }
 
     async fn is_stopped_after_crash(
@@ -282,6 +304,7 @@ impl ProcessMonitor {
         output: &Transcript,
         echo: Echo,
     ) -> Result<bool, CliError> {
+        self.mention_loss().await;
         Ok(match self.crashed(how, output, echo).await? {
             Some(pause) => self.is_stopped_within(pause).await,
             None => true,

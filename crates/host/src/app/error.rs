@@ -130,7 +130,11 @@ pub enum AppError {
         file: PathBuf,
     },
     /// The operating system did not start a process.
-    #[error("cannot start {what}: {source}\n  next: check the limits on processes and memory")]
+    #[error("cannot start {what}: {source}\n  next: {}", match source.kind() {
+        io::ErrorKind::NotFound => "check that its program and its directory still exist. A new \
+                                    start of `byz run` creates a replica's missing directories",
+        _ => "check the limits on processes and memory",
+    })]
     Spawn {
         /// Names the process in the message, such as `the app of replica 2`.
         what: String,
