@@ -78,6 +78,7 @@ pub(crate) enum Readiness {
 }
 
 /// The app of one replica, and all that is known about it.
+#[expect(clippy::struct_excessive_bools, reason = "each is set at its own time")]
 pub(crate) struct Lifecycle {
     pub(crate) app: Caller,
     phase: Phases,

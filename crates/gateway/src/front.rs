@@ -83,17 +83,20 @@ impl Front {
     }
 
     /// Adds the rules from before changes of the HTTP settings; `earlier` has the newest first.
+    #[must_use]
     pub fn after(self, mut earlier: Vec<Arc<HttpRules>>) -> Self {
         earlier.truncate(EARLIER_RULES);
         Self { earlier, ..self }
     }
 
     /// Sets the replay settings of a service that publishes its ledger.
+    #[must_use]
     pub fn publishing(self, published: Option<ReplaySettings>) -> Self {
         Self { published, ..self }
     }
 
     /// Sets the origins of the service's gateways.
+    #[must_use]
     pub fn among(mut self, gateways: &[String]) -> Self {
         Arc::make_mut(&mut self.about).gateways = gateways.to_vec();
         self.pages = self.pages.among(gateways);
@@ -101,6 +104,7 @@ impl Front {
     }
 
     /// Sets the reader for an app that declares read-only paths.
+    #[must_use]
     pub fn reading(self, reader: Option<Reader>) -> Self {
         Self { reader, ..self }
     }

@@ -160,17 +160,20 @@ impl Driver {
     }
 
     /// Sets the sequence after which the driver's configuration starts.
+    #[must_use]
     pub fn starting_after(self, start: u64) -> Self {
         let start = Sequence(start);
         Self { start, ..self }
     }
 
     /// Sets the configuration's rules for client signatures.
+    #[must_use]
     pub fn signing(self, signatures: ClientSignatures) -> Self {
         Self { signatures, ..self }
     }
 
     /// Makes the driver refuse writes while this volume is nearly full.
+    #[must_use]
     pub fn watching(self, app_volume: Arc<AppVolume>) -> Self {
         Self { app_volume, ..self }
     }

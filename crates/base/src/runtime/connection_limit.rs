@@ -65,6 +65,7 @@ impl ConnectionSlots {
     }
 
     /// Keeps a connection without an [`Exchange`] for this long instead, unless its slot is needed.
+    #[must_use]
     pub fn keeping_idle(self, timeout: Duration) -> Self {
         let extension = timeout.saturating_sub(self.idle_timeout);
         Self { extension, ..self }

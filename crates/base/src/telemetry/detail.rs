@@ -14,6 +14,7 @@ pub struct Detail {
 
 impl Detail {
     /// Puts the words into a longer message.
+    #[must_use]
     pub fn within(self, message: impl FnOnce(&str) -> String) -> Self {
         let text = message(&self.text);
         Self { text, ..self }

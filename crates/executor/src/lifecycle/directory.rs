@@ -86,6 +86,7 @@ const TIMES_WAIT: Duration = Duration::from_secs(5);
 const WAITING: &str = "The app's files differ from those of other replicas, which replace them.";
 
 /// What the lifecycle has only for a `Directory` app.
+#[expect(clippy::struct_excessive_bools, reason = "each is set at its own time")]
 pub(crate) struct Directory {
     pub(super) supervisor: Supervisor,
     pub(super) command_files: CommandFiles,

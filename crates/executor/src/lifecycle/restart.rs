@@ -105,7 +105,7 @@ impl Lifecycle {
                 self.wait_after(failure).await;
             }
             _ if self.app.kind() == StateKind::Memory => {
-                self.phase.enter(Phase::Doubtful { instance })
+                self.phase.enter(Phase::Doubtful { instance });
             }
             _ => {
                 self.forget_state();

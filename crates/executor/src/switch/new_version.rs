@@ -311,7 +311,7 @@ impl<'a> Candidate<'a> {
             format!("The new version did not load the snapshot of sequence {sequence}: {why}.")
         })?;
         let own = self.lifecycle.snapshots();
-        let taken = take_snapshot(&own, &mut self.lifecycle.app, &instance, point).await;
+        let taken = take_snapshot(&own, &self.lifecycle.app, &instance, point).await;
         let taken = taken.map_err(|why| format!("The new version gave no snapshot: {why}."))?;
         Ok(taken.digest())
     }
@@ -355,7 +355,7 @@ impl<'a> Candidate<'a> {
                 self.lifecycle.app.wait_until_idle().await;
                 self.lifecycle.app.inputs().migrate_now(time);
             }
-            match upload(store, stored, &mut self.lifecycle.app, &instance).await {
+            match upload(store, stored, &self.lifecycle.app, &instance).await {
                 Ok(()) => return Ok(instance),
                 Err(it) if it.cause != Cause::Interrupted || attempts == MAX_STARTS => {
                     return Err(it.why);

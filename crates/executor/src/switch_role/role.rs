@@ -84,6 +84,7 @@ impl Roles {
     }
 
     /// Rule 68: with a reason here, the sidecar never plays the service's version.
+    #[must_use]
     pub fn unless_misfit(self, misfit: Option<String>) -> Self {
         Self { misfit, ..self }
     }

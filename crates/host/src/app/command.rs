@@ -75,6 +75,7 @@ impl Template {
     }
 
     /// Sets what the app does without, wherever this command starts it.
+    #[must_use]
     pub fn with(self, opt_outs: OptOuts) -> Self {
         Self {
             port_fallback: Fallback::new(&opt_outs),

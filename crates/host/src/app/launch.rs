@@ -108,26 +108,31 @@ impl<'a> AppLaunch<'a> {
     }
 
     /// Sets what messages call the app.
+    #[must_use]
     pub fn name(self, name: String) -> Self {
         Self { name, ..self }
     }
 
     /// Sets the variables of the manifest.
+    #[must_use]
     pub fn variables(self, variables: &'a [(String, String)]) -> Self {
         Self { variables, ..self }
     }
 
     /// Sets the library of the app's version, if it is not the latest.
+    #[must_use]
     pub fn behavior(self, behavior: LibraryVersion) -> Self {
         Self { behavior, ..self }
     }
 
     /// Provides the agreed time and randomness.
+    #[must_use]
     pub fn preload(self, preload: Option<Preload>) -> Self {
         Self { preload, ..self }
     }
 
     /// Lets a `Directory` app be stopped at restart points; see [`Control`].
+    #[must_use]
     pub fn restart_points(self, has_restart_points: bool) -> Self {
         Self {
             has_restart_points,
@@ -136,17 +141,20 @@ impl<'a> AppLaunch<'a> {
     }
 
     /// Gives the `Directory` app of a replica this long to save if `byz` is killed; see [`Saving`].
+    #[must_use]
     pub fn stop_grace(self, stop_grace: Option<Duration>) -> Self {
         Self { stop_grace, ..self }
     }
 
     /// Says that the app's own files must survive a crash, as those of a `Durable` app must.
+    #[must_use]
     pub fn durable(self, is_durable: bool) -> Self {
         Self { is_durable, ..self }
     }
 
     /// Gives it a private home directory even without the agreed time and randomness, because the
     /// user's own is what the replicas of a service start from.
+    #[must_use]
     pub fn sparing_home(self, spares_home: bool) -> Self {
         Self {
             spares_home,
@@ -155,6 +163,7 @@ impl<'a> AppLaunch<'a> {
     }
 
     /// Says whether the version that it stands for has [`Feature::ReadOnlyOutside`].
+    #[must_use]
     pub fn confining(self, may_confine: bool) -> Self {
         Self {
             may_confine,
@@ -163,6 +172,7 @@ impl<'a> AppLaunch<'a> {
     }
 
     /// Lets its sidecar mark which request each line of its output belongs to.
+    #[must_use]
     pub fn marking_output(self) -> Self {
         let replay_label = Some(Label::new(self.replica, "replay"));
         Self {
@@ -173,6 +183,7 @@ impl<'a> AppLaunch<'a> {
 
     /// Makes it a reader of the app that the same builder starts without this call. That app must be
     /// running whenever the reader starts.
+    #[must_use]
     pub fn reader(self, files: &ReaderFiles) -> Self {
         let reader = Some(files.clone());
         Self { reader, ..self }

@@ -84,6 +84,7 @@ impl OptOuts {
     }
 
     /// These, with each that is not given taken from `other`.
+    #[must_use]
     pub fn or(self, other: Self) -> Self {
         let (own, others) = (self.values(), other.values());
         let with_paths = if self.shared_path.is_empty() {

@@ -59,6 +59,7 @@ impl ProjectArguments {
     }
 
     /// The same options, which refuse a project or a seed that has one of these files.
+    #[must_use]
     pub fn without(&self, credentials: Vec<PathBuf>) -> Self {
         Self {
             credentials,

@@ -76,6 +76,7 @@ impl Source {
     }
 
     /// Refuses backups while `staleness` names a cause.
+    #[must_use]
     pub fn unless_stale(self, staleness: Staleness) -> Self {
         Self { staleness, ..self }
     }

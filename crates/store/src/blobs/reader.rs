@@ -53,6 +53,7 @@ impl BlobReader {
     }
 
     /// For a receiver that checks the digest itself.
+    #[must_use]
     pub fn unchecked(mut self) -> Self {
         if let Some(source) = &mut self.source {
             source.hasher = None;
@@ -61,6 +62,7 @@ impl BlobReader {
     }
 
     /// Reports the length of each chunk. `observer` is dropped with the reader.
+    #[must_use]
     pub fn observed(mut self, observer: impl Fn(usize) + Send + Sync + 'static) -> Self {
         self.observer = Some(Box::new(observer));
         self

@@ -63,6 +63,7 @@ pub(super) struct Copies {
 
 impl Summary {
     /// The summary of a copy that holds this snapshot's files.
+    #[must_use]
     pub fn as_copy(&self) -> Self {
         Self {
             point: NO_POINT,

@@ -117,6 +117,7 @@ impl Body {
     }
 
     /// What follows the first `count` bytes.
+    #[must_use]
     pub fn skip(&self, count: u64) -> Self {
         let count = count.min(self.length);
         Self {
