@@ -96,7 +96,7 @@ pub(crate) fn spawn(
     configuration: ConfigurationParts,
 ) -> Result<oneshot::Receiver<Ended>, SidecarError> {
     let (tell, ended) = oneshot::channel();
-    let drive = async { Driver::new(parts, configuration).run().await };
+    let drive = async { Box::pin(Driver::new(parts, configuration).run()).await };
     if byzantine_base::runtime::worker::IS_STEPPED.get() {
         tokio::spawn(async { drop(tell.send(drive.await)) });
         return Ok(ended);

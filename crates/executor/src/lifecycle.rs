@@ -631,7 +631,7 @@ impl Lifecycle {
                 self.phase.enter(Phase::Replaying {
                     instance: instance.clone(),
                     applied,
-                })
+                });
             },
             health: &mut self.health,
             calls,

@@ -126,8 +126,7 @@ impl Launch {
             (0..self.replicas).map(member).collect(),
             (self.replicas - 1) / 3,
         );
-        let membership =
-            Membership::new(name, 0, faults.into(), (2 * faults + 1).into(), members).unwrap();
+        let membership = Membership::new(name, 0, faults, 2 * faults + 1, members).unwrap();
         fs::write(home.path().join("membership"), membership.to_text()).unwrap();
         fs::write(home.path().join("secret"), "5".repeat(64)).unwrap();
         behavior_record::write(self.behavior, home.path()).unwrap();

@@ -108,6 +108,10 @@ impl Spool {
     }
 
     /// The number of bytes that were pushed so far.
+    #[expect(
+        clippy::len_without_is_empty,
+        reason = "nothing asks whether it is empty"
+    )]
     pub fn len(&self) -> u64 {
         self.length
     }

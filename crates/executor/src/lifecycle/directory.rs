@@ -497,53 +497,46 @@ impl Lifecycle {
         let (stopped, ending) = ended.ok_or(StopFailure::Crashed)?;
         self.phase.enter(Phase::Stopped);
         self.app.serving().note_terminated();
-        if ending != Ending::Orderly
-            && matches!(occasion, Occasion::AgreedPoint | Occasion::RequestedPoint)
-            && directory
-                .placement
-                .has_acknowledged_write_after(point.ordinal)
-                .await
-        {
+        let is_agreed = matches!(occasion, Occasion::AgreedPoint | Occasion::RequestedPoint);
+        let is_past = directory
+            .placement
+            .has_acknowledged_write_after(point.ordinal);
+        if ending != Ending::Orderly && is_agreed && is_past.await {
             occasion = Occasion::PastPoint;
         }
-        let shutdown =
-            match directory
-                .stops
-                .judge(ending, occasion, directory.store.last_shutdown())
-            {
-                Verdict::Clean => {
-                    directory.store.withdraw_warning(Topic::Shutdown);
-                    Shutdown::Clean
+        let last = directory.store.last_shutdown();
+        let shutdown = match directory.stops.judge(ending, occasion, last) {
+            Verdict::Clean => {
+                directory.store.withdraw_warning(Topic::Shutdown);
+                Shutdown::Clean
+            }
+            Verdict::Unclean { warning } => {
+                directory.store.warn(Topic::Shutdown, warning);
+                Shutdown::Unclean
+            }
+            Verdict::Skip { warning } => {
+                directory.store.warn(Topic::Shutdown, warning);
+                drop(stopped);
+                directory.note_shutdown(Shutdown::Unclean).await;
+                if occasion != Occasion::RestartPoint {
+                    directory.store.set_gave_up_at(Some(point.ordinal));
+                } else if !directory.record_skip(point).await {
+                    tokio::time::sleep(RESTORE_PAUSE).await;
                 }
-                Verdict::Unclean { warning } => {
-                    directory.store.warn(Topic::Shutdown, warning);
-                    Shutdown::Unclean
-                }
-                Verdict::Skip { warning } => {
-                    directory.store.warn(Topic::Shutdown, warning);
-                    drop(stopped);
-                    let store = Arc::clone(&directory.store);
-                    run_blocking(move || store.note_shutdown(Shutdown::Unclean)).await;
-                    if occasion != Occasion::RestartPoint {
-                        directory.store.set_gave_up_at(Some(point.ordinal));
-                    } else if !directory.record_skip(point).await {
-                        tokio::time::sleep(RESTORE_PAUSE).await;
-                    }
-                    return Err(StopFailure::Unusable);
-                }
-                Verdict::Retry { warning, pause } => {
-                    directory.store.warn(Topic::Shutdown, warning);
-                    drop(stopped);
-                    tokio::time::sleep(pause).await;
-                    return Err(StopFailure::Unusable);
-                }
-            };
+                return Err(StopFailure::Unusable);
+            }
+            Verdict::Retry { warning, pause } => {
+                directory.store.warn(Topic::Shutdown, warning);
+                drop(stopped);
+                tokio::time::sleep(pause).await;
+                return Err(StopFailure::Unusable);
+            }
+        };
         // An app that has served no call may stop cleanly even if it otherwise never does.
         let has_served = point.ordinal > directory.started_after;
         let is_typical = shutdown == Shutdown::Unclean || (has_served && ending == Ending::Orderly);
         if is_typical && occasion != Occasion::Migration {
-            let store = Arc::clone(&directory.store);
-            run_blocking(move || store.note_shutdown(shutdown)).await;
+            directory.note_shutdown(shutdown).await;
         }
         Ok((stopped, shutdown))
     }
@@ -775,6 +768,11 @@ impl Directory {
             store.newest() != before
         })
         .await
+    }
+
+    async fn note_shutdown(&self, shutdown: Shutdown) {
+        let store = Arc::clone(&self.store);
+        run_blocking(move || store.note_shutdown(shutdown)).await;
     }
 
     /// Tells the store that no restart point lies between the previous one and `point`.

@@ -21,58 +21,6 @@ const FAR: u64 = 3 * WINDOW;
 const WRITES: u64 = 8;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replica_without_a_ledger_gets_past_void_writes_that_hang_its_app() {
-    let check = async |kind| {
-        let mut counter = Counter::start(kind).await;
-        fs::write(counter.faults.path().join("scarce"), "").unwrap();
-        for voided in 1..=2 {
-            assert_eq!(counter.write("/heavy").await, 502);
-            assert_eq!(counter.write("/add").await, 200);
-            let void = async || counter.service.voids(0).await.map(|it| it.void.len());
-            until("it is void", void, |it| *it == Some(voided)).await;
-        }
-        counter.service.stop().await;
-        counter.hang_on_heavy_requests();
-        counter.start_without_the_data_of(LAGGARD).await;
-        counter.has(2).await;
-    };
-    tokio::join!(check("Memory"), check("Durable"), check("Directory"));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn it_gets_past_a_void_read_that_keeps_the_lock_of_the_next_write() {
-    let check = async |kind, awaits_votes: bool| {
-        let mut counter = Counter::start(kind).await;
-        counter.all_connected().await;
-        // Replica 2 casts the deciding vote, once its app is free.
-        let [lock, ..] = ["locked-2", "scarce", "spared-3"].map(|name| {
-            let file = counter.faults.path().join(name);
-            fs::write(&file, "").unwrap();
-            file
-        });
-        assert_eq!(counter.write("/stall").await, 200);
-        assert_eq!(counter.send(&Call::get("/heavy", "heavy")).await.0, 502);
-        // A vote makes the replica read ahead, and then a replay sends the write.
-        let calls = async || counter.service.status(0).await.map(|it| it.ordinal);
-        until("one has voted", calls, |it| !awaits_votes || *it > Some(2)).await;
-        assert_eq!(counter.write("/add").await, 200);
-        fs::remove_file(lock).unwrap();
-        let void = async || counter.service.voids(0).await.map(|it| it.void.len());
-        until("it is void", void, |it| *it == Some(1)).await;
-        counter.service.stop().await;
-        counter.hang_on_heavy_requests();
-        fs::write(counter.faults.path().join("threaded"), "").unwrap();
-        counter.start_without_the_data_of(LAGGARD).await;
-        counter.has(2).await;
-    };
-    tokio::join!(
-        check("Memory", false),
-        check("Memory", true),
-        check("Directory", true)
-    );
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn it_gets_to_the_deciding_vote_and_is_not_outvoted_on_the_way() {
     let check = async |kind, distance, hangs| {
         let mut counter = Counter::start(kind).await;

@@ -3,6 +3,7 @@
 use std::fs;
 
 use byzantine_base::telemetry::status::Status;
+use byzantine_harness::Call;
 use byzantine_harness::eventually::until;
 use byzantine_scripted::run;
 use serde_json::json;
@@ -38,6 +39,63 @@ fn an_app_that_hangs_on_a_write_is_restarted_once_the_others_have_voided_it() {
         };
         tokio::join!(check("Memory", 0), check("Durable", 0));
         tokio::join!(check("Memory", 2), check("Directory", 2));
+    });
+}
+
+#[test]
+fn a_replica_without_a_ledger_gets_past_void_writes_that_hang_its_app() {
+    run(async {
+        let check = async |kind| {
+            let mut counter = Counter::impatient(kind).await;
+            counter.service.faults.add("scarce");
+            for voided in 1..=2 {
+                assert_eq!(counter.write("/heavy").await, 502);
+                assert_eq!(counter.write("/add").await, 200);
+                let void = async || counter.service.voids(0).await.map(|voids| voids.void.len());
+                until("it is void", void, |count| *count == Some(voided)).await;
+            }
+            counter.service.stop().await;
+            counter.hang_on_heavy_requests();
+            counter.start_without_the_data_of(LAGGARD).await;
+            counter.has(2).await;
+        };
+        tokio::join!(check("Memory"), check("Durable"), check("Directory"));
+    });
+}
+
+#[test]
+fn it_gets_past_a_void_read_that_keeps_the_lock_of_the_next_write() {
+    run(async {
+        let check = async |kind, awaits_votes: bool| {
+            let mut counter = Counter::impatient(kind).await;
+            counter.all_connected().await;
+            // Replica 2 casts the deciding vote, once its app is free.
+            for name in ["locked-2", "scarce", "spared-3"] {
+                counter.service.faults.add(name);
+            }
+            assert_eq!(counter.write("/stall").await, 200);
+            assert_eq!(counter.send(&Call::get("/heavy", "heavy")).await.0, 502);
+            // A vote makes the replica read ahead, and then a replay sends the write.
+            let calls = async || counter.service.status(0).await.map(|status| status.ordinal);
+            until("one has voted", calls, |calls| {
+                !awaits_votes || *calls > Some(2)
+            })
+            .await;
+            assert_eq!(counter.write("/add").await, 200);
+            counter.service.faults.clear("locked-2");
+            let void = async || counter.service.voids(0).await.map(|voids| voids.void.len());
+            until("it is void", void, |count| *count == Some(1)).await;
+            counter.service.stop().await;
+            counter.hang_on_heavy_requests();
+            counter.service.faults.add("threaded");
+            counter.start_without_the_data_of(LAGGARD).await;
+            counter.has(2).await;
+        };
+        tokio::join!(
+            check("Memory", false),
+            check("Memory", true),
+            check("Directory", true)
+        );
     });
 }
 
@@ -91,6 +149,11 @@ impl Counter {
         for name in ["ledger", "app"] {
             fs::remove_dir_all(self.service.replica_directory(replica).join(name)).unwrap();
         }
+    }
+
+    async fn start_without_the_data_of(&mut self, replica: u8) {
+        self.remove_the_data_of(replica);
+        self.service.start().await;
     }
 
     /// `/heavy` blocks the laggard's app, and ends the others.
