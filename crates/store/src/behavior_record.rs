@@ -12,7 +12,7 @@ use byzantine_base::error::SidecarError;
 use byzantine_config::Config;
 
 use crate::directory::{self, VOTE_MARK};
-use crate::record::shared;
+use crate::record::{may_exist, shared};
 
 /// The name of both records.
 const RECORD: &str = "behavior";
@@ -78,7 +78,7 @@ fn of_replica(service: &Path, keys: &Path, data: &Path) -> Result<Option<Behavio
     if let Some(stored) = directory::behavior(data) {
         return Ok(Some(stored));
     }
-    if keys.join(VOTE_MARK).exists() {
+    if may_exist(&keys.join(VOTE_MARK)) {
         // It ran under a release that pinned nothing, and has lost its ledger since.
         return Ok(Some(Behavior::V1));
     }

@@ -13,6 +13,8 @@ use byzantine_behavior::Version;
 pub use legacy::allow_reconfiguration;
 pub use raising::allow;
 
+use crate::record::may_exist;
+
 /// The ledger's file.
 pub const LEDGER: &str = "ledger.redb";
 
@@ -59,13 +61,14 @@ fn parse(named: &[u8]) -> Option<(u32, Behavior)> {
 }
 
 fn has_data(path: &Path) -> bool {
-    path.join(LEDGER).exists() || path.join(JOURNAL).exists()
+    may_exist(&path.join(LEDGER)) || may_exist(&path.join(JOURNAL))
 }
 
 /// The behavior version that the directory's data was written with; `None` if it has no data.
+/// [`check`] refuses a directory whose format is unreadable.
 pub fn behavior(path: &Path) -> Option<Behavior> {
     let named = fs::read(path.join(FORMAT_FILE)).unwrap_or_default();
-    has_data(path).then(|| parse(&named).map_or_default(|it| it.1))
+    (path.is_dir() && has_data(path)).then(|| parse(&named).map_or_default(|it| it.1))
 }
 
 /// Checks that a directory is new or of this version, and changes nothing. Opening the journal or

@@ -28,7 +28,7 @@ pub mod orders;
 pub mod purge;
 pub mod quarantine;
 pub mod reader_record;
-mod record;
+pub mod record;
 pub mod replay_settings;
 pub mod restart_record;
 pub mod scrub;

@@ -9,7 +9,7 @@ use byzantine_base::error::SidecarError;
 use byzantine_config::Config;
 
 use super::directory_snapshots::STORE;
-use super::record::{pinned_number, read, write};
+use super::record::{may_exist, pinned_number, read, write};
 use super::versions::{self, OUTCOMES};
 
 const DEFAULT: &str = StateDirectory::AT_MOST_RECORD;
@@ -66,7 +66,7 @@ pub(super) fn pin_in_version(
     let version = versions::directory(&config.data, config.app.label());
     let path = version.join(STORE).join(name);
     match (read(&path, MAX_RECORD_BYTES)?, setting) {
-        (None, Some(text)) if !version.join(OUTCOMES).exists() => {
+        (None, Some(text)) if !may_exist(&version.join(OUTCOMES)) => {
             write(&path, &text).map(|()| true)
         }
         (recorded, setting) => Ok(recorded == setting),

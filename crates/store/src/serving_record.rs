@@ -56,7 +56,7 @@ impl Extent {
 /// What the app's directories hold.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Held {
-    /// Nothing is recorded, as after an upgrade from an earlier release.
+    /// The record is unreadable, or absent as after an upgrade from an earlier release.
     #[default]
     Unknown,
     /// A restore or a replay has not finished, or the files are another version's.
@@ -116,7 +116,9 @@ impl ServingRecord {
             version: Digest::of(label.as_bytes()),
             boot: boot.map(Digest::of),
         };
-        let stored: Option<Stored> = fs::read(&place.path).ok().and_then(|it| decode(&it));
+        let effect = "it is unknown which writes the app's files contain";
+        let stored =
+            crate::record::load_or(&place.path, |bytes| decode::<Stored>(&bytes), None, effect);
         let stamp = stored.as_ref().map_or(0, |it| it.stamp);
         let open_read = stored.as_ref().and_then(|it| it.open_read);
         let held = stored.map_or(Held::Unknown, |stored| {

@@ -156,7 +156,9 @@ fn has_snapshots(version: &Path) -> bool {
 
 fn has_kept_files(version: &Path) -> bool {
     let store = version.join(STORE);
-    COPY_RECORDS.iter().any(|it| store.join(it).exists())
+    COPY_RECORDS
+        .iter()
+        .any(|name| byzantine_store::record::may_exist(&store.join(name)))
 }
 
 /// A directory that cannot be read may have some.

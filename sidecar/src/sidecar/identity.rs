@@ -28,7 +28,7 @@ fn check_guest(config: &Config, chain: &Chain, own: &Member) -> Result<(), Sidec
     let keys = |it: &Member| [it.vote, it.cosigner, it.link];
     let mut all = membership.members().iter().flat_map(keys);
     let known = all.any(|key| keys(own).contains(&key));
-    // A member's mark is empty in configuration 0.
+    // A member's mark is empty in configuration 0. An unreadable one stops the start when the journal opens.
     let mark = std::fs::read(config.keys.join(VOTE_MARK));
     let voted = chain.steps().is_empty() && mark.is_ok_and(|text| text.is_empty());
     if !known && !voted {

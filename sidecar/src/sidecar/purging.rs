@@ -157,6 +157,7 @@ impl Purger {
 
     fn remove_files(&self) -> Result {
         let (data, record) = (&self.config.data, self.record_path());
+        // An unreadable record only repeats the removal.
         let is_recorded = fs::read(record).is_ok_and(|it| it == self.purge.label().as_bytes());
         if is_recorded && self.stores.ledger.first_bodies() > self.purge.pause.sequence {
             return Ok(());

@@ -10,6 +10,13 @@ pub enum SnapshotError {
     #[error("cannot use {}: {source}; repair the disk or free space", path.display())]
     File { path: PathBuf, source: io::Error },
     #[error(
+        "cannot read the record {}: {source}; without it, the last copy of the app's files could be \
+         deleted. Check its permissions and the disk. If it stays unreadable, back up the \
+         replica's data, and then delete the record",
+        path.display()
+    )]
+    Record { path: PathBuf, source: io::Error },
+    #[error(
         "the app's snapshot has more than {limit} bytes; make it smaller, or remove \
          snapshotPath from the manifest: bodies are then never pruned, and apps are rebuilt \
          by replay"

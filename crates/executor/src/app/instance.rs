@@ -15,7 +15,7 @@
 //! if the instance is the same before and after connecting. On an established one, a reading up to
 //! 100 ms old is enough, because a call to a dead process fails anyway.
 
-use std::io::Read as _;
+use std::io::{Read as _, Write as _};
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
@@ -23,6 +23,7 @@ use std::time::Duration;
 
 use byzantine_base::config::{App, StateKind};
 use byzantine_base::runtime::tasks::lock;
+use byzantine_store::record;
 use tokio::time::Instant;
 
 use super::listening::ListeningSockets;
@@ -234,13 +235,21 @@ impl Instances {
 
     /// Whether an earlier run of this sidecar may have sent calls to this instance.
     pub(crate) fn may_have_been_used(&self, instance: &Instance) -> bool {
-        match instance {
-            Instance::Named(content) => {
-                std::fs::read(&self.record).is_ok_and(|used| used == *content)
-            }
-            Instance::Downtimes(downtimes) => *downtimes == 0 && self.record.exists(),
-            Instance::Supervised(_) => false,
-        }
+        let effect = "the running app counts as one that has executed requests";
+        record::load_or(
+            &self.record,
+            |used| names(&used, instance),
+            Some(true),
+            effect,
+        ) == Some(true)
+    }
+
+    /// Whether it is certain that this instance has finished starting, because it was used.
+    pub(crate) fn was_used(&self, instance: &Instance) -> bool {
+        matches!(
+            record::load(&self.record, |used| names(&used, instance)),
+            Ok(Some(true))
+        )
     }
 
     /// Remembers, beyond this run of the sidecar, that calls are sent to an instance.
@@ -249,12 +258,24 @@ impl Instances {
             Instance::Named(content) => content,
             Instance::Downtimes(_) | Instance::Supervised(_) => b"-",
         };
-        if let Err(error) = std::fs::write(&self.record, content) {
+        // In place, which needs no free space. The sync keeps a power failure from emptying it.
+        let written = std::fs::File::create(&self.record)
+            .and_then(|mut file| file.write_all(content).and_then(|()| file.sync_data()));
+        if let Err(error) = written {
             let file = self.record.display();
             tracing::warn!(%error, %file, "cannot record which app instance was used; if only the sidecar \
                         restarts now, the app may execute requests twice: free disk space");
         }
     }
+}
+
+/// Whether the record of the last used instance names this one. A full disk leaves it empty.
+fn names(used: &[u8], instance: &Instance) -> Option<bool> {
+    (!used.is_empty()).then(|| match instance {
+        Instance::Named(content) => used == content,
+        Instance::Downtimes(downtimes) => *downtimes == 0,
+        Instance::Supervised(_) => false,
+    })
 }
 
 fn named_in(file: &std::path::Path) -> Option<Instance> {

@@ -99,8 +99,7 @@ impl Prober {
     /// Whether the next health check is an HTTP request.
     fn needs_http(&self) -> bool {
         let has_started = |instance: Instance| {
-            lock(&self.started).as_ref() == Some(&instance)
-                || self.instances.may_have_been_used(&instance)
+            lock(&self.started).as_ref() == Some(&instance) || self.instances.was_used(&instance)
         };
         self.uses_http()
             || (self.starts_by_http && !self.instances.current().is_some_and(has_started))

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex};
 use byzantine_base::runtime::tasks::lock;
 use byzantine_consensus::Place;
 use byzantine_status::{Cause, RequestPosition};
+use byzantine_store::record;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -52,7 +53,8 @@ struct State {
 struct End {
     /// The first call that has a connection of its own.
     from: u64,
-    cause: Cause,
+    /// Unknown if the record is unreadable.
+    cause: Option<Cause>,
 }
 
 impl Turn {
@@ -64,10 +66,16 @@ impl Turn {
 impl Reuse {
     /// Turns it on. An end that `record` holds still applies.
     pub(crate) fn declare(&self, record: Option<PathBuf>) {
-        let stored = record.as_ref().and_then(|it| std::fs::read(it).ok());
+        let parse = |bytes: Vec<u8>| serde_json::from_slice(&bytes).ok();
+        let unknown = End {
+            from: 0,
+            cause: None,
+        };
+        let effect = "no connection to the app is reused";
         *lock(&self.0) = State {
             is_declared: true,
-            end: stored.and_then(|it| serde_json::from_slice(&it).ok()),
+            end: (record.as_ref())
+                .and_then(|path| record::load_or(path, parse, Some(unknown), effect)),
             record,
             kept: None,
         };
@@ -81,7 +89,7 @@ impl Reuse {
 
     /// Why it has ended, if it has.
     pub(super) fn trouble(&self) -> Option<Cause> {
-        lock(&self.0).end.as_ref().map(|it| it.cause.clone())
+        lock(&self.0).end.as_ref()?.cause.clone()
     }
 
     pub(super) fn keep(&self, kept: Kept) {
@@ -115,6 +123,7 @@ impl Reuse {
             return;
         }
         tracing::warn!("{cause}");
+        let cause = Some(cause);
         let (mut state, end) = (lock(&self.0), End { from, cause });
         let bytes = serde_json::to_vec(&end).expect("text and numbers always serialize");
         let write = |path: &PathBuf| byzantine_files::write_atomically(path, &bytes);

@@ -4,11 +4,12 @@
 use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::fs;
-use std::io::{self, ErrorKind};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use byzantine_base::config::StateKind;
 use byzantine_consensus::Sequence;
+use byzantine_store::record;
 use byzantine_store::versions::{DIVERGED, FAILED_WRITES, LAST_FAILED, RESTORING};
 use tokio::sync::watch;
 
@@ -37,9 +38,9 @@ impl DataMarks {
         if kind != StateKind::Durable {
             return Self::default();
         }
-        let read = |name| match fs::read_to_string(directory.join(name)) {
-            Err(error) if error.kind() == ErrorKind::NotFound => None,
-            text => Some(text.unwrap_or_else(|_| "unreadable".to_owned())),
+        let read = |name| {
+            let (assumed, effect) = (Some("unreadable".to_owned()), "the app may be rebuilt");
+            record::load_or(&directory.join(name), record::text, assumed, effect)
         };
         // A lost line costs one more rebuild, which finds that write again.
         let failed_writes = read(FAILED_WRITES).unwrap_or_default();

@@ -54,7 +54,7 @@ struct Mark {
 
 impl Mark {
     fn open(file: PathBuf) -> Self {
-        let is_set = file.exists();
+        let is_set = byzantine_store::record::may_exist(&file);
         Self { file, is_set }
     }
 

@@ -132,7 +132,7 @@ impl Lifecycle {
     pub(super) async fn check_for_hang(&mut self) -> bool {
         let has_worked = |it: &Instance| {
             matches!(self.phase.get(), Phase::Running { instance, .. } if instance == it)
-                || self.app.instances().may_have_been_used(it)
+                || self.app.instances().was_used(it)
         };
         let instance = self.app.instances().current().filter(has_worked);
         let before = self.hung_since.take();

@@ -1,10 +1,10 @@
 //! The files in which a replay leaves what the next start of the sidecar must know.
 
-use std::fs;
 use std::path::PathBuf;
 
 use byzantine_files::write_atomically;
 use byzantine_recovery::replay::Skipped;
+use byzantine_store::record;
 use byzantine_store::versions::REPLAY_MISMATCH;
 
 /// Begins the line of an unconfirmed write. Earlier releases ignore such lines.
@@ -31,7 +31,8 @@ impl Markers {
 
     /// What a former process left. A line that cannot be read costs one more try of that call.
     pub(super) fn skipped(&self) -> Skipped {
-        let text = fs::read_to_string(&self.skipped).unwrap_or_default();
+        let effect = "a replay tries the skipped calls again";
+        let text = record::load_or(&self.skipped, record::text, None, effect).unwrap_or_default();
         let lines = |prefix| text.lines().filter_map(move |it| it.strip_prefix(prefix));
         let calls = |prefix| lines(prefix).filter_map(|it| it.parse::<u64>().ok());
         let unconfirmed = lines(UNCONFIRMED).filter_map(|line| {
@@ -59,9 +60,18 @@ impl Markers {
 
     /// The call from which the data is wrong, and the message for the operator.
     pub(super) fn mismatch(&self) -> Option<(u64, String)> {
-        let text = fs::read_to_string(&self.mismatch).ok()?;
-        let (call, message) = text.split_once('\n')?;
-        Some((call.parse().ok()?, message.to_owned()))
+        let parse = |bytes| {
+            let text = record::text(bytes)?;
+            let (call, message) = text.split_once('\n')?;
+            Some((call.parse().ok()?, message.to_owned()))
+        };
+        let unknown = format!(
+            "A replay has differed, and its record {} is unreadable. Make it readable, or move the \
+             app's data away and restart the app: it is rebuilt by replay.",
+            self.mismatch.display()
+        );
+        let effect = "all of the app's data counts as wrong";
+        record::load_or(&self.mismatch, parse, Some((1, unknown)), effect)
     }
 
     pub(super) fn set_mismatch(&self, call: u64, message: &str) {
@@ -75,12 +85,14 @@ impl Markers {
 
     pub(super) fn clear_mismatch(&self) {
         // If it stays, it stops the app again later, which errs on the safe side.
-        let _ = fs::remove_file(&self.mismatch);
+        let _ = byzantine_files::remove_all(&self.mismatch);
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

@@ -125,7 +125,8 @@ impl Arbiter {
         Some(max_pause(&pause.switch).saturating_sub(self.paused_for(pause)))
     }
 
-    /// Sidecars restart during a pause, so its beginning is kept on disk.
+    /// Sidecars restart during a pause, so its beginning is kept on disk. An unreadable record only
+    /// extends the pause.
     fn paused_for(&self, pause: &Pause) -> Duration {
         let (path, now) = (&self.parts.data.join(PAUSE_RECORD), unix_milliseconds());
         let prefix = format!("{} ", pause.sequence.0);

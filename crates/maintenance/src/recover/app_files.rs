@@ -36,20 +36,21 @@ pub(super) struct FileCopy {
 impl AppFiles {
     /// Changes nothing in the data directory.
     pub(super) fn read(data: &Path) -> Result<Self> {
-        let copy = |label: String| {
+        let mut copies = Vec::new();
+        for label in snapshots::labels(data)? {
             let store = versions::directory(data, &label).join(STORE);
-            let kept = Kept::read_from(&store)?;
-            Some(FileCopy {
-                data: kept.examine(&store)?.1,
-                digest: kept.summary.digest(),
-                extent: kept.extent,
-                is_crash_safe: kept.is_crash_safe,
-                label,
-            })
-        };
-        let labels = snapshots::labels(data)?.into_iter();
+            copies.extend(Kept::read_from(&store)?.and_then(|kept| {
+                Some(FileCopy {
+                    data: kept.examine(&store)?.1,
+                    digest: kept.summary.digest(),
+                    extent: kept.extent,
+                    is_crash_safe: kept.is_crash_safe,
+                    label,
+                })
+            }));
+        }
         Ok(Self {
-            copies: labels.filter_map(copy).collect(),
+            copies,
             failure: None,
         })
     }
@@ -60,7 +61,7 @@ impl FileCopy {
     pub(super) fn install(&self, source: &Path, target: &Path) -> Result<bool> {
         let [from, to] = [source, target].map(|it| versions::directory(it, &self.label));
         let (from, to) = (from.join(STORE), to.join(STORE));
-        let found = Kept::read_from(&from).filter(|it| it.summary.digest() == self.digest);
+        let found = Kept::read_from(&from)?.filter(|it| it.summary.digest() == self.digest);
         let found = found.and_then(|it| Some((it.examine(&from)?, it.summary)));
         let Some(((chunks, _), summary)) = found.filter(|((_, data), _)| *data == self.data) else {
             return Ok(false);
@@ -107,7 +108,7 @@ pub(super) fn keep(
         }
     }
     let version = versions::directory(data, label);
-    let earlier = Kept::read_from(&version.join(STORE)).map(|it| it.extent);
+    let earlier = Kept::read_from(&version.join(STORE))?.map(|it| it.extent);
     let extent = match (ServingRecord::open(data, label).held(), earlier) {
         (Held::Served(own), Some(kept)) if own.is_outvoted && !kept.is_outvoted => return Ok(()),
         (Held::Served(extent), _) if extent.begun.is_none_or(|it| it > covered) => extent,

@@ -12,6 +12,7 @@ use byzantine_status::KEPT_FILES_FILE;
 use byzantine_store::configurations::{Configurations, PROOFS};
 use byzantine_store::directory::{self, JOURNAL, LEDGER, RECOVERING, VOTE_MARK};
 use byzantine_store::keystore::{KEYS, Keystore, NEXT_KEYS};
+use byzantine_store::record::may_exist;
 use byzantine_store::serving_record::SERVING_FILES;
 use byzantine_store::versions::{self, INSTANCE_RECORD, VERSIONS};
 
@@ -165,7 +166,7 @@ fn set_aside(plan: &Plan, site: &Site) -> Result<()> {
     }
     let label = plan.chain.current().app();
     let [old, new] = [&partial, &prepared(plan, site)].map(|it| versions::directory(it, label));
-    if old.join(INSTANCE_RECORD).exists() {
+    if may_exist(&old.join(INSTANCE_RECORD)) {
         files::create(&new)?;
         files::copy(&old.join(INSTANCE_RECORD), &new.join(INSTANCE_RECORD))?;
     }
@@ -180,7 +181,7 @@ fn write_records(plan: &Plan, site: &Site) -> Result<()> {
     files::remove(&site.keys.join(PROOFS))?;
     configurations.store(&plan.chain, 0)?;
     for (name, text) in &plan.pins {
-        if !site.keys.join(name).exists() {
+        if !may_exist(&site.keys.join(name)) {
             files::write(&site.keys.join(name), text)?;
         }
     }

@@ -189,7 +189,7 @@ pub(super) fn outvoted(label: &str) -> String {
 fn sound_versions(data: &Path) -> Result<Vec<String>> {
     let name = |label: String| {
         let version = versions::directory(data, &label);
-        let has = |mark: &str| version.join(mark).exists();
+        let has = |mark: &str| byzantine_store::record::may_exist(&version.join(mark));
         let is_refused = [DIVERGED, RESTORING, REPLAY_MISMATCH].into_iter().any(has);
         let is_outvoted = has(OUTVOTED);
         (!is_refused).then(|| if is_outvoted { outvoted(&label) } else { label })

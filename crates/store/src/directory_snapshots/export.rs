@@ -21,13 +21,15 @@ impl DirectorySnapshots {
 
 impl Kept {
     /// The copy in a store that is not open, whether or not it is intact.
-    pub fn read_from(store: &Path) -> Option<Self> {
-        Record::<Option<Self>>::load(store.join(KEPT)).get().clone()
+    pub fn read_from(store: &Path) -> Result<Option<Self>, SnapshotError> {
+        Ok(Record::<Option<Self>>::load(store.join(KEPT))?
+            .get()
+            .clone())
     }
 
     /// Makes it the copy of a store that is not open, and that has its chunks.
     pub fn write_to(self, store: &Path) -> Result<(), SnapshotError> {
-        Record::load(store.join(KEPT)).set(Some(self))
+        Record::load(store.join(KEPT))?.set(Some(self))
     }
 
     /// If it is intact in a store that must not be changed: its chunks, and a digest that is equal
@@ -72,7 +74,7 @@ mod tests {
             std::fs::write(&chunk, "corrupt").unwrap();
         }
         let store = chunk.ancestors().nth(2).unwrap();
-        let found = Kept::read_from(store).unwrap().examine(store);
+        let found = Kept::read_from(store).unwrap().unwrap().examine(store);
         found.map(|(_, digest)| digest)
     }
 

@@ -103,13 +103,16 @@ impl Copies {
         (self.kept.get().as_ref()?.name() == name).then_some(ended)
     }
 
-    pub(super) fn load(store: &Path) -> Self {
-        Self {
-            kept: Record::load(store.join("kept")),
-            ended: Record::load(store.join("kept-ending")),
-            promised: Record::load(store.join("promised")),
+    pub(super) fn load(store: &Path) -> Result<Self, SnapshotError> {
+        Ok(Self {
+            kept: Record::load(store.join("kept"))?,
+            ended: Record::load_or_default(
+                store.join("kept-ending"),
+                "the kept files count as those of a killed app",
+            ),
+            promised: Record::load(store.join("promised"))?,
             staged: None,
-        }
+        })
     }
 
     /// The summaries whose chunks must stay.

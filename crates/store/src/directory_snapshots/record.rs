@@ -1,6 +1,5 @@
 //! A small durable value of the store, with a checksum.
 
-use std::fs;
 use std::path::PathBuf;
 
 use borsh::{BorshDeserialize, BorshSerialize};
@@ -8,22 +7,32 @@ use byzantine_base::error::SnapshotError;
 use byzantine_proof::Digest;
 
 use super::files::failed;
+use crate::record;
 
-/// The default value has no file, and stands in for one that is corrupt.
+/// The default value has no file.
 pub(super) struct Record<T> {
     path: PathBuf,
     value: T,
 }
 
 impl<T: BorshSerialize + BorshDeserialize + Default + PartialEq> Record<T> {
-    pub(super) fn load(path: PathBuf) -> Self {
-        let parse = |bytes: Vec<u8>| {
-            let (checksum, body) = bytes.split_first_chunk::<32>()?;
-            let is_intact = Digest::of(body).as_bytes() == checksum;
-            is_intact.then(|| borsh::from_slice(body).ok())?
-        };
-        let value = fs::read(&path).ok().and_then(parse).unwrap_or_default();
+    pub(super) fn load(path: PathBuf) -> Result<Self, SnapshotError> {
+        match record::load(&path, Self::parse).map(Option::unwrap_or_default) {
+            Ok(value) => Ok(Self { path, value }),
+            Err(source) => Err(SnapshotError::Record { path, source }),
+        }
+    }
+
+    /// For a record whose default is safe to assume, with this `effect`.
+    pub(super) fn load_or_default(path: PathBuf, effect: &str) -> Self {
+        let value = record::load_or(&path, Self::parse, None, effect).unwrap_or_default();
         Self { path, value }
+    }
+
+    fn parse(mut checksum: Vec<u8>) -> Option<T> {
+        let body = checksum.split_off(checksum.len().min(32));
+        let is_intact = checksum == Digest::of(&body).as_bytes();
+        is_intact.then(|| borsh::from_slice(&body).ok())?
     }
 
     pub(super) const fn get(&self) -> &T {

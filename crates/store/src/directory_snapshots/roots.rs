@@ -137,7 +137,7 @@ impl Roots {
     }
 
     fn recorded_bases(&self) -> Record<BTreeMap<String, Tree>> {
-        Record::load(self.restored_bases.clone())
+        Record::load_or_default(self.restored_bases.clone(), "the present bases are used")
     }
 
     /// Lists the changes to the bases. `sink` gets the chunks of the files that had to be read,

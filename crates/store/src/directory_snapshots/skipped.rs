@@ -3,10 +3,10 @@
 //! A restart gives the app new random numbers and empties its memory, so every replay must pass
 //! these points as the first execution did, even if the app has learned to stop cleanly since.
 
+use std::io;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 
@@ -33,14 +33,9 @@ impl SkippedPoints {
     /// The skipped restart points of the app version whose files are in `data`.
     pub(crate) fn load(data: &Path) -> Self {
         let path = data.join(STORE).join("skipped-points");
-        let read = fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
-        let record = read.unwrap_or_else(|error| {
-            if error.kind() != io::ErrorKind::NotFound {
-                let path = path.display();
-                tracing::warn!(%error, %path, "cannot read which restart points were skipped");
-            }
-            Record::default()
-        });
+        let parse = |bytes: Vec<u8>| serde_json::from_slice(&bytes).ok();
+        let effect = "the other replicas must tell which restart points were skipped";
+        let record = crate::record::load_or(&path, parse, None, effect).unwrap_or_default();
         Self { path, record }
     }
 
@@ -83,7 +78,7 @@ mod tests {
         let (data, grace) = (tempfile::tempdir().unwrap(), Duration::from_secs(1));
         let mut skipped = SkippedPoints::load(data.path());
         assert!(skipped.add(0, 10, grace).is_err() && !skipped.contains(10));
-        fs::create_dir(data.path().join(STORE)).unwrap();
+        std::fs::create_dir(data.path().join(STORE)).unwrap();
         for point in [50, 10, 20] {
             skipped.add(point - 10, point, grace).unwrap();
         }

@@ -46,8 +46,8 @@ impl Verdict {
 /// Opens the file, or creates it. One of more than `foreground_bytes` is checked in the background.
 pub(super) fn open(path: &Path, foreground_bytes: u64) -> Result<(Database, Verdict)> {
     let mark = corruption_mark(path);
-    if mark.exists() {
-        if path.exists() {
+    if crate::record::may_exist(&mark) {
+        if crate::record::may_exist(path) {
             return Err(corrupt(path));
         }
         fs::remove_file(&mark).map_err(StorageError::Io)?;

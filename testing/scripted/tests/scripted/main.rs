@@ -19,6 +19,7 @@ mod nondeterminism;
 mod orderly_stops;
 mod quirks;
 mod random;
+mod records;
 mod remedies;
 mod replays;
 mod restart_points;
