@@ -158,7 +158,7 @@ fn a_service_starts_although_records_that_it_can_do_without_are_unreadable() {
             counter.service.stop().await;
             for replica in counter.service.replicas() {
                 corrupt(&counter, replica, name, |path| {
-                    fs::write(path, [0xff]).unwrap()
+                    fs::write(path, [0xff]).unwrap();
                 });
             }
             counter.service.start().await;
