@@ -23,7 +23,6 @@ mod placement;
 mod restart;
 mod restore;
 pub(crate) mod served_record;
-mod skips;
 mod stops;
 pub(crate) mod switch;
 pub(crate) mod upload;

@@ -5,7 +5,6 @@
 //! the app's files, or reads them, while the main process writes.
 
 mod blame;
-mod dispatch;
 mod freshness;
 mod locks;
 mod process;

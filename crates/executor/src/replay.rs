@@ -6,7 +6,6 @@ pub(super) mod check;
 mod declared;
 mod markers;
 mod voids;
-mod waiting;
 
 use std::ops::Range;
 use std::path::Path;
@@ -38,15 +37,23 @@ use declared::Declared;
 use markers::Markers;
 use tokio::time::Instant;
 use voids::Voids;
-pub(super) use waiting::Waited;
 
-use super::app::caller::{Caller, OrderedCall};
+use super::app::caller::{CallResult, Caller, LateResult, OrderedCall};
 use super::app::failure::{CallFailure, ReplayError};
 use super::app::health::Health;
 use super::app::instance::Instance;
 use super::app::pass::{Prepared, Sent};
+use super::app::probe::LONGEST_PAUSE;
 use super::app::stamp::ordinal;
 use super::determinism::Occasion;
+
+/// How the wait for the late call ended.
+pub(crate) enum Waited {
+    Finished(Box<LateResult>),
+    /// This instance must be restarted. Nothing counts as skipped or failed: the late call may be
+    /// innocent, and a `Durable` app may have stored it.
+    BlockedByVoid(Instance),
+}
 
 /// How long an app may take to exit after it has dropped a connection.
 const SLOW_EXIT: Duration = Duration::from_secs(3);
@@ -663,6 +670,59 @@ impl Replayer {
     async fn batch_of(&self, ordinal: u64) -> Result<Sequence, ReplayError> {
         let history = Arc::clone(&self.history);
         Ok(run_blocking(move || history.batch_of_call(ordinal)).await?)
+    }
+
+    /// Waits for the late call, if there is one, and calls `still_blocked` from time to time.
+    /// Later replays skip the calls that are abandoned.
+    pub(crate) async fn finish_late_call(
+        &mut self,
+        app: &mut Caller,
+        still_blocked: impl Fn(),
+    ) -> Option<Waited> {
+        let ((instance, calls), kind) = (app.blocking_calls()?, app.kind());
+        let mut finishing = Box::pin(app.finish_late_call());
+        let late = loop {
+            if let Ok(late) = tokio::time::timeout(LONGEST_PAUSE, &mut finishing).await {
+                break late?;
+            }
+            still_blocked();
+            if self.is_blocked_by_void(kind, &calls).await {
+                tracing::warn!(?calls, "a void request blocks the app");
+                drop(finishing);
+                app.forget_blocking_calls();
+                self.observe(Event::Stopped);
+                return Some(Waited::BlockedByVoid(instance));
+            }
+        };
+        for ordinal in &late.abandoned {
+            self.observe(Event::Abandoned(*ordinal));
+        }
+        Some(Waited::Finished(Box::new(late)))
+    }
+
+    /// Rule 61: whether one of the calls that block the app is void. If the log cannot be read,
+    /// they have their usual limit.
+    pub(crate) async fn is_blocked_by_void(&mut self, kind: StateKind, calls: &[u64]) -> bool {
+        kind != StateKind::None && self.has_void(calls).await.unwrap_or(false)
+    }
+
+    /// Waits for a replayed call that exceeds `app.timeout`.
+    pub(super) async fn wait_for(
+        &mut self,
+        replay: &mut Replay<'_>,
+        item: &ExecutionItem,
+    ) -> Result<CallResult, ReplayError> {
+        let limit = humantime::format_duration(replay.app.late_timeout());
+        replay.health.rebuilding(format!(
+            "The replay is waiting for request {}.{}, which exceeds app.timeout. It is \
+             skipped if it takes longer than {limit}.",
+            item.place.sequence, item.place.index
+        ));
+        match self.finish_late_call(replay.app, || {}).await {
+            Some(Waited::Finished(late)) => Ok(late.result),
+            Some(Waited::BlockedByVoid(_)) => Err(CallFailure::Hung.into()),
+            None => Ok(Err(CallFailure::Late)),
+        }
     }
 }
 
