@@ -1,5 +1,6 @@
 //! A service of scripted apps, with the methods of the acceptance tests' `Service`.
 
+use std::cell::RefCell;
 use std::fs;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -22,6 +23,7 @@ use byzantine_test_support::free_address;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::task::{JoinHandle, spawn_local};
+use tokio::time::{Instant, sleep_until};
 
 use crate::app::{Faults, Process};
 use crate::clock::settle;
@@ -29,6 +31,9 @@ use crate::supervisor::{Program, Signals, Supervisor};
 
 /// How long a page of the admin port may take.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The least time between two requests for one page. Polling would otherwise cost more than the service.
+const POLL: Duration = Duration::from_millis(200);
 
 /// What is to be run, and how.
 #[derive(Clone)]
@@ -57,6 +62,7 @@ pub struct Service {
     created: u64,
     replicas: Vec<Replica>,
     http: Http,
+    last_page: RefCell<(u8, String, Instant)>,
 }
 
 struct Replica {
@@ -142,6 +148,7 @@ impl Launch {
             membership,
             created: unix_milliseconds(),
             http: Http::default(),
+            last_page: RefCell::new((0, String::new(), Instant::now())),
         }
     }
 }
@@ -395,6 +402,13 @@ impl Service {
 
     /// A page of a replica's admin port, if that responds.
     pub async fn page(&self, replica: u8, path: &str) -> Option<Received> {
+        let last = self
+            .last_page
+            .replace((replica, path.to_owned(), Instant::now()));
+        if (last.0, &*last.1) == (replica, path) {
+            sleep_until(last.2 + POLL).await;
+            self.last_page.borrow_mut().2 = Instant::now();
+        }
         let url = format!("http://{}{path}", self.replica(replica).addresses[2]);
         self.http.get(&url, PAGE_TIMEOUT).await.ok()
     }

@@ -26,3 +26,7 @@ mod restart_points;
 mod stopping;
 mod tentative;
 mod unread_bodies;
+
+/// As in the sidecar's own program.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
