@@ -31,6 +31,9 @@ use crate::clock::Machine;
 /// The pause before a process that has ended is started again.
 const RESTART_PAUSE: Duration = Duration::from_millis(250);
 
+/// How long the supervisor takes to notice that an app has exited.
+const REAPING: Duration = Duration::from_millis(30);
+
 /// How often a sidecar is asked whether its app must be restarted.
 const POLL: Duration = Duration::from_secs(1);
 
@@ -176,7 +179,10 @@ impl Supervisor {
         let (mut app, sigterm) = self.start_app();
         let wanted = tokio::select! {
             code = &mut app => {
-                drop((app, control));
+                drop(app);
+                // Meanwhile the sidecar may ask for a stop, and gets no reply.
+                sleep(REAPING).await;
+                drop(control);
                 self.announce(&format!("the app has exited with {code}"));
                 return sleep(RESTART_PAUSE).await;
             }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use byzantine_base::telemetry::status::{ObservationKind, Status};
 use byzantine_consensus::limits::WINDOW;
-use byzantine_harness::Call;
 use byzantine_harness::eventually::until;
 use byzantine_harness::service::Part;
 
