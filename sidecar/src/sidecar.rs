@@ -415,7 +415,7 @@ impl Foundation {
             telemetry: stores.telemetry,
             main: self.main.clone(),
             upstreams: ports.zip(shared.outcalls.clone()),
-            switching: Some(switching),
+            switching,
             late_timeout: executor::LATE_TIMEOUT,
             interposer: Arc::clone(&shared.interposer),
         }

@@ -87,8 +87,6 @@ use snapshots::SnapshotSchedule;
 pub use switch::{Switching, has_own_keys};
 use tentative::Tentative;
 
-use crate::switch_role::Roles;
-
 /// For the fuzzer: the response that the executor takes from these bytes without the HTTP library,
 /// and whether it keeps the connection.
 pub fn plain_response(bytes: &[u8], is_head: bool) -> Option<(AppResponse, bool)> {
@@ -122,8 +120,8 @@ pub struct ExecutorParts {
     pub main: Option<Arc<MainProcess>>,
     /// Where the app makes its outcalls, and where their records arrive.
     pub upstreams: Option<(UpstreamPorts, Arc<OutcallExchange>)>,
-    /// Without it, the app executes every batch.
-    pub switching: Option<Switching>,
+    /// Says which batches belong to this app version.
+    pub switching: Switching,
     /// How long the app may take for one call before its state counts as unknown: [`LATE_TIMEOUT`].
     pub late_timeout: Duration,
     /// Alters the app's responses in tests; honest otherwise.
@@ -180,8 +178,7 @@ pub struct Executor {
     disk: Arc<DiskMonitor>,
     interposer: Arc<dyn Interposer>,
     outcome_log: PathBuf,
-    /// Without it, the app executes every batch.
-    switching: Option<Switching>,
+    switching: Switching,
     /// Without it, the app gets only committed batches.
     tentative: Option<Tentative>,
     telemetry: Arc<Telemetry>,
@@ -236,33 +233,18 @@ impl Executor {
 
     /// Runs until the driver stops, or the disk fails: nothing may be executed unnoted.
     pub async fn run(mut self) {
-        let marking = self
-            .lifecycle
-            .marks()
-            .early_mark()
-            .follow(self.port.diverged.clone());
+        let mark = self.lifecycle.marks().early_mark();
+        let marking = mark.follow(self.port.diverged.clone());
         let stopped = tokio::select! {
             biased;
             never = marking => match never {},
-            stopped = self.run_until_stopped() => stopped,
+            stopped = self.follow_roles() => stopped,
         };
         if let Err(error) = stopped {
             let path = self.outcome_log.display();
             tracing::error!(%error, %path, "cannot record outcomes, so execution has stopped; free disk space or \
                         repair the disk, then restart this replica");
         }
-    }
-
-    async fn run_until_stopped(&mut self) -> io::Result<()> {
-        let mut log = OutcomeLog::open(&self.outcome_log)?;
-        match self.roles() {
-            Some(roles) => self.follow_roles(roles, &mut log).await,
-            None => self.serve(None, &mut log).await,
-        }
-    }
-
-    fn roles(&self) -> Option<Roles> {
-        Some(self.switching.as_ref()?.roles().clone())
     }
 
     /// Executes batches until the driver stops, beginning with `first` if there is one.
@@ -275,7 +257,7 @@ impl Executor {
         {
             return Ok(());
         }
-        let mut roles = self.roles();
+        let mut roles = self.switching.roles().clone();
         let mut checks = tokio::time::interval(self.lifecycle.app.instances().check_interval());
         checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
@@ -304,7 +286,7 @@ impl Executor {
                     self.lifecycle.end_idle()?;
                     self.note_divergence().await;
                 }
-                Some(()) = async { roles.as_mut()?.changed().await; Some(()) } => checks.reset_immediately(),
+                () = roles.changed() => checks.reset_immediately(),
                 _ = checks.tick() => if !self.is_resting() {
                     self.lifecycle.check_app().await;
                     self.lifecycle.publish_void_view().await;

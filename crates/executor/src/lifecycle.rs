@@ -436,11 +436,9 @@ impl Lifecycle {
             return None;
         };
         let is_next = self.app.kind() == StateKind::None || applied + 1 == ordinal;
+        let directory = self.directory.get();
         let is_free = !self.app.has_late_call()
-            && self
-                .directory
-                .get()
-                .is_none_or(|it| it.admits(batch, ordinal))
+            && directory.is_none_or(|it| it.admits(batch, ordinal))
             && !self.replayer.has_unconfirmed();
         let present = self.app.instances().recent().filter(|it| it == instance);
         present.filter(|_| batch > self.executing && is_next && is_free)
@@ -565,14 +563,10 @@ impl Lifecycle {
         {
             return Readiness::Unusable;
         }
+        let is_covered = |directory: &Directory| directory.covers(sequence, calls);
         match applied.cmp(&calls) {
             _ if self.app.kind() == StateKind::None => Readiness::At(instance.clone()),
-            Ordering::Equal
-                if self
-                    .directory
-                    .get()
-                    .is_none_or(|it| it.covers(sequence, calls)) =>
-            {
+            Ordering::Equal if self.directory.get().is_none_or(is_covered) => {
                 Readiness::At(instance.clone())
             }
             Ordering::Less => Readiness::Behind,

@@ -109,11 +109,9 @@ pub fn has_own_keys(config: &Config) -> bool {
 
 impl Executor {
     /// Plays each role in turn, until the driver stops.
-    pub(super) async fn follow_roles(
-        &mut self,
-        roles: Roles,
-        log: &mut OutcomeLog,
-    ) -> io::Result<()> {
+    pub(super) async fn follow_roles(&mut self) -> io::Result<()> {
+        let log = &mut OutcomeLog::open(&self.outcome_log)?;
+        let roles = self.switching.roles.clone();
         let mut first = None;
         loop {
             let role = roles.current();
@@ -139,11 +137,15 @@ impl Executor {
 
     /// Corrects the guess of [`has_own_keys`].
     fn align_keys(&mut self, roles: &Roles) {
-        let (Some(handover), Some(switching)) = (roles.handover(), &self.switching) else {
+        let Some(handover) = roles.handover() else {
             return;
         };
         let by_snapshot = handover == Handover::Snapshot;
-        let marker: PathBuf = switching.versions.directory(roles.label()).join(REPLAYED);
+        let marker: PathBuf = self
+            .switching
+            .versions
+            .directory(roles.label())
+            .join(REPLAYED);
         if !by_snapshot && !marker.exists() {
             // Without the marker, the next process corrects its guess in the same way.
             let _ = byzantine_files::write_atomically(&marker, b"");
@@ -158,7 +160,7 @@ impl Executor {
     async fn assume_service(&mut self, roles: &Roles) {
         let Some(floor) = roles.floor() else { return };
         self.lifecycle.set_floor(floor).await;
-        let loaded = self.switching.as_ref().and_then(Switching::loaded);
+        let loaded = self.switching.loaded();
         if loaded.and_then(|it| it.snapshot) != Some(floor.digest) {
             self.lifecycle.forget_state();
         }
@@ -167,9 +169,7 @@ impl Executor {
 
     /// Plays a role of a version that is not the service's. False if the driver has stopped.
     async fn stand_aside(&mut self, role: &Role, first: &mut Option<Execution>) -> bool {
-        let Some(switching) = &self.switching else {
-            return false;
-        };
+        let switching = &self.switching;
         let mut candidate = Candidate::new(&mut self.lifecycle, switching);
         let mut passed = None;
         let is_open = tokio::select! {
@@ -184,8 +184,7 @@ impl Executor {
 
     /// Passes over a batch if it belongs to another version, and returns whether it did.
     pub(super) async fn passes_over(&mut self, execution: &Execution) -> bool {
-        let switching = self.switching.as_ref();
-        if switching.is_none_or(|it| it.roles.executes(execution.sequence)) {
+        if self.switching.roles.executes(execution.sequence) {
             return false;
         }
         let passed = Passed::of(execution);
@@ -201,10 +200,11 @@ impl Executor {
 
     /// Removes the files of versions that are no longer needed.
     async fn tidy_versions(&self) {
-        if let Some(switching) = &self.switching {
-            let (versions, chain) = (Arc::clone(&switching.versions), switching.roles.chain());
-            run_blocking(move || versions.tidy(&chain)).await;
-        }
+        let (versions, chain) = (
+            Arc::clone(&self.switching.versions),
+            self.switching.roles.chain(),
+        );
+        run_blocking(move || versions.tidy(&chain)).await;
     }
 }
 

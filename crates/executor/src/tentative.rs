@@ -105,7 +105,7 @@ impl Executor {
             return;
         }
         let sequence = execution.sequence;
-        let is_own = self.roles().is_none_or(|it| it.executes(sequence));
+        let is_own = self.switching.roles().executes(sequence);
         let first = execution.items.iter().find_map(ordinal).filter(|_| is_own);
         let Some(instance) = first.and_then(|it| self.lifecycle.ready(sequence, it)) else {
             return;
@@ -137,12 +137,9 @@ impl Executor {
             if !self.is_call(item) {
                 continue;
             }
-            let given = self
-                .lifecycle
-                .app
-                .call_together(execution, items, instance, Occasion::New)
-                .await;
-            for (number, result) in items.iter().filter_map(ordinal).zip(given) {
+            let app = &self.lifecycle.app;
+            let given = app.call_together(execution, items, instance, Occasion::New);
+            for (number, result) in items.iter().filter_map(ordinal).zip(given.await) {
                 calls += u64::from(result.is_some());
                 failed |= !matches!(result, Some(Ok(_)));
                 // Other failures are retried. A second timeout would hold up all later calls again.

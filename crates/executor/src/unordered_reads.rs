@@ -28,9 +28,8 @@ impl Executor {
         self.unordered_reads
             .extend((0..arrivals.len()).map_while(|_| arrivals.try_recv().ok()));
         for read in std::mem::take(&mut self.unordered_reads) {
-            let (sequence, switching) = (read.call.place.sequence, self.switching.as_ref());
-            let is_own_version = switching.is_none_or(|it| it.roles().executes(sequence));
-            if !is_own_version || read.deadline <= Instant::now() {
+            let sequence = read.call.place.sequence;
+            if !self.switching.roles().executes(sequence) || read.deadline <= Instant::now() {
                 read.report(None);
                 continue;
             }
@@ -45,11 +44,10 @@ impl Executor {
     /// Runs one read. If it misses its deadline, it is reported without an answer, but the app gets
     /// no other request until it has responded or exceeded `app.timeout`.
     async fn serve_read(&mut self, read: &AppRead, instance: &Instance) {
-        self.lifecycle.app.client().wait_until_closed().await;
-        self.lifecycle
-            .app
-            .mark(Work::UnorderedRead(read.call.place.sequence));
-        let limit = self.lifecycle.app.timeout();
+        let app = &self.lifecycle.app;
+        app.client().wait_until_closed().await;
+        app.mark(Work::UnorderedRead(read.call.place.sequence));
+        let limit = app.timeout();
         let mut exchange = pin!(timeout(limit, self.read(&read.call, instance)));
         if let Ok(outcome) = timeout_at(read.deadline, &mut exchange).await {
             read.report(outcome.ok().flatten());

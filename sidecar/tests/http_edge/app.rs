@@ -20,12 +20,15 @@ use byzantine_consensus::{
     Body, Execution, ExecutionItem, Judgement, Outcome, Place, Request, Sequence, UnixMillis,
 };
 use byzantine_executor::determinism::Inputs;
-use byzantine_executor::{Executor, ExecutorParts};
-use byzantine_proof::{Chain, Digest, ResponseLeaf};
+use byzantine_executor::switch_role::Roles;
+use byzantine_executor::{Executor, ExecutorParts, Switching};
+use byzantine_proof::{Chain, Configuration, Digest, ReplicaId, ResponseLeaf};
 use byzantine_store::blobs::BlobStore;
 use byzantine_store::disk_space::DiskMonitor;
-use byzantine_store::ledger::LedgerError;
+use byzantine_store::ledger::{Ledger, LedgerError};
 use byzantine_store::snapshots::Snapshots;
+use byzantine_store::version_settings::VersionSettings;
+use byzantine_store::versions::Versions;
 use byzantine_submission::{AppHealth, ExecutorPort, History, OutcomeSender};
 use byzantine_test_support::{PATIENCE, eventually_async, free_address};
 use http::{Response, StatusCode};
@@ -207,6 +210,8 @@ struct Storage {
     read_paths: ReadPaths,
     connections: Connections,
     behavior: Behavior,
+    chain: watch::Sender<Chain>,
+    successor: watch::Sender<Option<Configuration>>,
     /// It measures whatever the link [`DISK`] points to.
     disk: Arc<DiskMonitor>,
 }
@@ -223,6 +228,11 @@ impl Storage {
             read_paths: ReadPaths::default(),
             connections: Connections::PerCall,
             behavior: Behavior::LATEST,
+            chain: watch::Sender::new(Chain::new(
+                membership(),
+                byzantine_test_support::http_settings(),
+            )),
+            successor: watch::Sender::default(),
             disk: Arc::new(DiskMonitor::new(directory.join(DISK))),
         }
     }
@@ -580,11 +590,7 @@ fn start_executor(
         reads: mpsc::channel(1).1,
         offers: None,
         readers: None,
-        chain: watch::channel(Chain::new(
-            membership(),
-            byzantine_test_support::http_settings(),
-        ))
-        .1,
+        chain: storage.chain.subscribe(),
         health,
         voids: watch::Sender::default(),
         due_point: watch::Sender::default(),
@@ -614,9 +620,26 @@ fn executor_parts(
         host: "wallet.bank".into(),
         outcalls: None,
     };
+    let config = Arc::new(config);
+    let ledger = tempfile::NamedTempFile::new_in(&config.data)
+        .unwrap()
+        .into_temp_path();
+    std::fs::remove_file(&ledger).unwrap();
+    let switching = Switching::new(
+        Arc::clone(&config),
+        Roles::new(
+            config.app.label(),
+            port.chain.clone(),
+            storage.successor.subscribe(),
+        ),
+        Arc::new(VersionSettings::open(&config).unwrap()),
+        Arc::new(Versions::new(&config)),
+        Arc::new(Ledger::open(&ledger, Arc::new(membership()), ReplicaId(0)).unwrap()),
+        watch::Sender::default(),
+    );
     ExecutorParts {
         blobs: Arc::new(BlobStore::open(config.data.join("blobs"), |_| false).unwrap()),
-        config: Arc::new(config),
+        config,
         behavior: storage.behavior,
         rules: Arc::new(RulesHistory::new(rules)),
         port,
@@ -627,7 +650,7 @@ fn executor_parts(
         telemetry: Arc::new(Telemetry::new(&membership()).unwrap()),
         main: None,
         upstreams: None,
-        switching: None,
+        switching,
         late_timeout: LATE_TIMEOUT,
         interposer: Arc::new(Honest),
     }

@@ -94,6 +94,16 @@ impl Lifecycle {
         }
     }
 
+    /// A point for a handover, which the log does not have.
+    pub(crate) fn point(&mut self, sequence: Sequence, ordinal: u64, time: u64) -> RestartPoint {
+        let time = self.app.inputs().not_before_first_start(time);
+        RestartPoint {
+            sequence,
+            ordinal,
+            time,
+        }
+    }
+
     fn require_directory(&self) -> Result<(), &'static str> {
         self.is_directory().then_some(()).ok_or(NOT_A_DIRECTORY)
     }

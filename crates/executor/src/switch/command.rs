@@ -71,13 +71,12 @@ impl Executor {
         switch: &Switch,
         (role, point): (&Role, RestartPoint),
     ) -> Result<(), String> {
-        let switching = self.switching.as_ref().ok_or("no switch is possible")?;
         // Peers fetch from this version's handover store, which must never hold the files from
         // before the command. Use the next version's store for those.
-        let scratch = switching.versions.handover(&switch.version);
+        let scratch = self.switching.versions.handover(&switch.version);
         let scratch = scratch.map_err(|error| error.to_string())?;
         let scratch = scratch.directories().ok_or("the app has no directory")?;
-        let ended = switching.roles.clone().until(|now| now != role);
+        let ended = self.switching.roles.clone().until(|now| now != role);
         let is_trial = role.pause().is_none();
         let applied = tokio::select! {
             applied = self.run_all(command, switch, scratch, (point, is_trial)) => applied,
@@ -127,8 +126,7 @@ impl Executor {
     async fn run_once(&mut self, run: &Run<'_>, is_trial: bool) -> Result<(), String> {
         let mut result = self.lifecycle.run_command(run).await?;
         (result.label, result.is_trial) = (run.label.to_owned(), is_trial);
-        let switching = self.switching.as_ref().ok_or("no switch is possible")?;
-        switching.judge(&result, run.limit)
+        self.switching.judge(&result, run.limit)
     }
 }
 

@@ -8,7 +8,6 @@ use byzantine_base::config::StateKind;
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, Handover};
-use byzantine_store::directory_snapshots::RestartPoint;
 use byzantine_store::snapshots::{Snapshots, Stored};
 use byzantine_store::version_settings::is_conversion;
 
@@ -178,15 +177,7 @@ impl<'a> Candidate<'a> {
         } = self.switching;
         let current = self.lifecycle.up_to_date();
         let (instance, ordinal) = current.ok_or("The app exited after the replay. See its log.")?;
-        let point = RestartPoint {
-            sequence,
-            ordinal,
-            time: self
-                .lifecycle
-                .app
-                .inputs()
-                .not_before_first_start(ledger.time().0),
-        };
+        let point = self.lifecycle.point(sequence, ordinal, ledger.time().0);
         let scratch = versions.handover(roles.label());
         let scratch = scratch.map_err(|error| error.to_string())?;
         let paths = settings.compare_paths();
@@ -300,11 +291,9 @@ impl<'a> Candidate<'a> {
         let stored = source
             .stored_at(sequence)
             .ok_or_else(|| missing(sequence))?;
-        let point = RestartPoint {
-            sequence,
-            ordinal: stored.manifest.ordinal,
-            time: self.lifecycle.app.inputs().not_before_first_start(time),
-        };
+        let point = self
+            .lifecycle
+            .point(sequence, stored.manifest.ordinal, time);
         let loaded = self.upload(source, &stored, Some(point.time)).await;
         let instance = loaded.map_err(|why| {
             let why = why.trim_end_matches('.');

@@ -7,7 +7,6 @@ use std::time::Duration;
 use byzantine_base::config::StateKind;
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_config::Operation;
-use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, Handover, Switch};
 use byzantine_store::directory_snapshots::RestartPoint;
 use byzantine_store::snapshots::Snapshots;
@@ -32,11 +31,8 @@ impl Executor {
     /// Hands over the app's state if the current role asks for that and it has not been done yet.
     /// Outside a switch, cleans up after earlier versions instead.
     pub(crate) async fn hand_over_if_asked(&mut self) {
-        let Some(switching) = &self.switching else {
-            return;
-        };
-        let role = switching.roles.current();
-        if let Some((last, due)) = &switching.last_role
+        let role = self.switching.roles.current();
+        if let Some((last, due)) = &self.switching.last_role
             && *last == role
             && due.is_none_or(|due| Instant::now() < due)
         {
@@ -59,29 +55,22 @@ impl Executor {
             Some(Err(_)) => Some(Instant::now() + RETRY_PAUSE),
             _ => None,
         };
-        if let Some(switching) = &mut self.switching {
-            switching.report(&role, given);
-            switching.last_role = Some((role, due));
-        }
+        self.switching.report(&role, given);
+        self.switching.last_role = Some((role, due));
     }
 
     /// Whether the app was stopped for the pause, which has not ended.
     pub(crate) fn is_resting(&self) -> bool {
         self.lifecycle.app.kind() == StateKind::Directory
             && self.lifecycle.is_unknown()
-            && self.switching.as_ref().is_some_and(|switching| {
-                matches!(&switching.last_role, Some((role @ Role::Paused(_), None))
-                    if *role == switching.roles.current())
-            })
+            && matches!(&self.switching.last_role, Some((role @ Role::Paused(_), None))
+                    if *role == self.switching.roles.current())
     }
 
     /// Takes a snapshot for the trial, between two batches. Each replica takes its own.
     async fn prepare(&mut self, role: &Role, switch: &Switch) -> Given {
-        let (sequence, time) = (
-            self.lifecycle.executing(),
-            self.switching.as_ref()?.ledger.time(),
-        );
-        let command = match self.switching.as_ref()?.command(switch, true) {
+        let (sequence, time) = (self.lifecycle.executing(), self.switching.ledger.time());
+        let command = match self.switching.command(switch, true) {
             Ok(Ordered::Awaited) => return None,
             Ok(ordered) => ordered,
             Err(why) => return Some(Err(why)),
@@ -93,7 +82,7 @@ impl Executor {
             }));
         }
         let (instance, ordinal) = self.lifecycle.up_to_date()?;
-        let point = self.point(sequence, ordinal, time.0);
+        let point = self.lifecycle.point(sequence, ordinal, time.0);
         if let Ordered::Command(command) = command {
             if !self.lifecycle.stop_app(point).await {
                 return None;
@@ -107,12 +96,11 @@ impl Executor {
 
     /// Rule 46: takes the snapshot of the state at the pause.
     async fn hand_over(&mut self, role: &Role, pause: &Pause) -> Given {
-        let switching = self.switching.as_ref()?;
         let reached = |snapshot| Reached {
             sequence: pause.sequence,
             snapshot,
         };
-        let command = match switching.command(&pause.switch, false) {
+        let command = match self.switching.command(&pause.switch, false) {
             Ok(ordered) => ordered,
             Err(why) => return Some(Err(why)),
         };
@@ -127,7 +115,7 @@ impl Executor {
             return Some(Ok(reached(Some(taken))));
         }
         let is_behind =
-            switching.ledger.sequence() < pause.sequence || !self.port.executions.is_empty();
+            self.switching.ledger.sequence() < pause.sequence || !self.port.executions.is_empty();
         if is_behind || matches!(command, Ordered::Awaited) {
             return None;
         }
@@ -135,7 +123,9 @@ impl Executor {
         self.lifecycle.catch_up().await;
         let current = self.lifecycle.up_to_date();
         let (instance, _) = current.filter(|(_, applied)| *applied == pause.ordinal)?;
-        let point = self.point(pause.sequence, pause.ordinal, pause.time);
+        let point = self
+            .lifecycle
+            .point(pause.sequence, pause.ordinal, pause.time);
         // The pause is not a restart point in the log, so the old version can continue only after a
         // rebuild.
         if !self.lifecycle.stop_app(point).await {
@@ -149,14 +139,6 @@ impl Executor {
         Some(self.give(&instance, &pause.switch, point).await)
     }
 
-    fn point(&mut self, sequence: Sequence, ordinal: u64, time: u64) -> RestartPoint {
-        RestartPoint {
-            sequence,
-            ordinal,
-            time: self.lifecycle.app.inputs().not_before_first_start(time),
-        }
-    }
-
     async fn give(
         &self,
         instance: &Instance,
@@ -165,10 +147,7 @@ impl Executor {
     ) -> Result<Reached, String> {
         // Rule 95: in a pod, the base is adopted data, which the version after a purge does not
         // get. The snapshot must then contain all files.
-        let is_in_pod = self
-            .switching
-            .as_ref()
-            .is_some_and(|it| it.config.enrolment.is_some());
+        let is_in_pod = self.switching.config.enrolment.is_some();
         let is_whole = is_in_pod && Operation::of_label(&switch.version) == Some(Operation::Purge);
         let taken = self.snapshot(instance, point, is_whole).await;
         let digest = taken.map_err(|why| format!("The old version gave no snapshot: {why}."))?;
@@ -204,8 +183,10 @@ impl Executor {
     }
 
     fn handover(&self) -> Result<Arc<Snapshots>, String> {
-        let switching = self.switching.as_ref().ok_or("no switch is possible")?;
-        let store = switching.versions.handover(switching.roles.label());
+        let store = self
+            .switching
+            .versions
+            .handover(self.switching.roles.label());
         store.map_err(|error| error.to_string())
     }
 }
