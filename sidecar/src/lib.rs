@@ -5,10 +5,7 @@
 //! the executor. The response is sent once a quorum has cosigned the ledger that holds it.
 //! [`sidecar::serve_until`] starts all of them.
 
-#![allow(
-    clippy::missing_errors_doc,
-    reason = "the error's type says it; what it does not say stands in the text"
-)]
+#![allow(clippy::missing_errors_doc, reason = "the error type says it")]
 
 mod admin;
 pub mod driver;

@@ -1,9 +1,6 @@
 //! What all parts of a replica share: canonical messages, telemetry, tasks, limits and errors.
 
-#![allow(
-    clippy::missing_errors_doc,
-    reason = "the error's type says it; what it does not say stands in the text"
-)]
+#![allow(clippy::missing_errors_doc, reason = "the error type says it")]
 
 pub mod config;
 pub mod error;

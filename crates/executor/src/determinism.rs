@@ -72,9 +72,6 @@ pub struct Inputs {
 
 impl Inputs {
     /// Reads the secret, and lays out what an unmodified app of this version is started with.
-    ///
-    /// # Errors
-    /// [`SidecarError::Secret`] or [`SidecarError::Page`].
     pub fn open(app: &App, behavior: LibraryVersion) -> Result<Self, SidecarError> {
         Self::open_version(app, behavior, false)
     }
@@ -106,9 +103,6 @@ impl Inputs {
     }
 
     /// Has the app's connections to other services counted, and blocked as `config` says.
-    ///
-    /// # Errors
-    /// [`SidecarError::Page`].
     pub fn watching_outbound(self, config: &Config) -> Result<Self, SidecarError> {
         let mut policy = OutboundPolicy {
             refuses_direct: !config.outbound.allow_direct,
@@ -204,9 +198,6 @@ impl Inputs {
     }
 
     /// Removes the destinations that an earlier run has recorded.
-    ///
-    /// # Errors
-    /// [`SidecarError::Page`].
     pub fn forget_outbound(&self) -> Result<(), SidecarError> {
         let forgotten = self.outbound.as_ref().map_or(Ok(()), Outbound::forget);
         forgotten.map_err(|source| SidecarError::Page { source })

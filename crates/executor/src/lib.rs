@@ -7,10 +7,7 @@
 //! [`Executor`] takes batches from the driver and runs their calls. `Lifecycle` owns the app, and gives
 //! it an instance that has every earlier call. `Caller` speaks HTTP to that instance.
 
-#![allow(
-    clippy::missing_errors_doc,
-    reason = "the error's type says it; what it does not say stands in the text"
-)]
+#![allow(clippy::missing_errors_doc, reason = "the error type says it")]
 
 mod acknowledged;
 mod app;

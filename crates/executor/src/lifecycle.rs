@@ -77,7 +77,7 @@ pub(crate) enum Readiness {
 }
 
 /// The app of one replica, and all that is known about it.
-#[expect(clippy::struct_excessive_bools, reason = "each is set at its own time")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Lifecycle {
     pub(crate) app: Caller,
     phase: Phases,
@@ -613,19 +613,11 @@ impl Lifecycle {
         calls: Range<u64>,
     ) -> Result<(), ReplayError> {
         let (applied, end) = (calls.start - 1, calls.end);
-        self.phase.enter(Phase::Replaying {
-            instance: instance.clone(),
-            applied,
-        });
+        self.phase.replay(instance.clone(), applied);
         let replay = Replay {
             app: &mut self.app,
             instance,
-            passed: &mut |applied| {
-                self.phase.enter(Phase::Replaying {
-                    instance: instance.clone(),
-                    applied,
-                });
-            },
+            passed: &mut |applied| self.phase.replay(instance.clone(), applied),
             health: &mut self.health,
             calls,
             last_batch: self.executing,
@@ -633,13 +625,9 @@ impl Lifecycle {
         };
         let replayed = self.replayer.run(replay).await;
         // Ordinals that have no call to send count as executed.
-        let last = if replayed.is_ok() && end < u64::MAX {
-            end - 1
-        } else {
-            applied
-        };
-        self.phase
-            .run(instance.clone(), self.applied().unwrap_or(last).max(last));
+        let last = (replayed.is_ok() && end < u64::MAX).then(|| end - 1);
+        let applied = self.applied().max(last).unwrap_or(applied);
+        self.phase.run(instance.clone(), applied);
         replayed
     }
 

@@ -88,17 +88,11 @@ impl Readers {
         };
         main.leave_to_readers(settings.paths.clone());
         let open = |reader| Process::open(reader, main, Arc::clone(&parts.telemetry));
-        let roots = parts
-            .config
-            .directory
-            .iter()
-            .flat_map(|directory| &directory.roots);
+        let directory = parts.config.directory.iter();
+        let roots = directory.flat_map(|directory| &directory.roots);
+        let processes = settings.processes.iter().map(open);
         Ok(Some(Self {
-            processes: settings
-                .processes
-                .iter()
-                .map(open)
-                .collect::<Result<_, _>>()?,
+            processes: processes.collect::<Result<_, _>>()?,
             freshness: Freshness::default(),
             outvoted: port.outvoted.subscribe(),
             served: Sequence(0),

@@ -169,8 +169,11 @@ impl Executor {
 
     /// Plays a role of a version that is not the service's. False if the driver has stopped.
     async fn stand_aside(&mut self, role: &Role, first: &mut Option<Execution>) -> bool {
-        let switching = &self.switching;
-        let mut candidate = Candidate::new(&mut self.lifecycle, switching);
+        let (lifecycle, switching) = (&mut self.lifecycle, &self.switching);
+        let mut candidate = Candidate {
+            lifecycle,
+            switching,
+        };
         let mut passed = None;
         let is_open = tokio::select! {
             () = candidate.play(role) => true,

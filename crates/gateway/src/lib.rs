@@ -3,10 +3,7 @@
 //! Every request but those for the gateway itself is put into canonical form, ordered, and
 //! answered with what a quorum certified. Errors of the gateway's own are problem documents.
 
-#![allow(
-    clippy::missing_errors_doc,
-    reason = "the error's type says it; what it does not say stands in the text"
-)]
+#![allow(clippy::missing_errors_doc, reason = "the error type says it")]
 
 mod admission;
 mod body;

@@ -1,9 +1,6 @@
 //! Runs apps as processes of this machine, each with a private view of its files.
 
-#![allow(
-    clippy::missing_errors_doc,
-    reason = "the error's type says it; what it does not say stands in the text"
-)]
+#![allow(clippy::missing_errors_doc, reason = "the error type says it")]
 
 pub mod app;
 pub mod console;

@@ -5,10 +5,7 @@
 //! replica asks for what it lacks. Every queue is bounded in
 //! frames and bytes; a peer that floods is slowed down by TCP, alone.
 
-#![allow(
-    clippy::missing_errors_doc,
-    reason = "the error's type says it; what it does not say stands in the text"
-)]
+#![allow(clippy::missing_errors_doc, reason = "the error type says it")]
 
 mod accept;
 mod bodies;

@@ -3,10 +3,7 @@
 //! Each vote has a TLS connection of its own, in which the sidecar proves its link key and the relay the
 //! key in the configuration. A vote is not signed, so nobody can present it a second time.
 
-#![allow(
-    clippy::missing_errors_doc,
-    reason = "the error's type says it; what it does not say stands in the text"
-)]
+#![allow(clippy::missing_errors_doc, reason = "the error type says it")]
 
 mod client;
 mod server;

@@ -40,9 +40,6 @@ pub fn read(directory: &Path) -> Result<Option<Behavior>, SidecarError> {
 }
 
 /// Writes the record in `directory`, atomically and durably.
-///
-/// # Errors
-/// [`SidecarError::BehaviorRecord`].
 pub fn write(behavior: Behavior, directory: &Path) -> Result<(), SidecarError> {
     let path = directory.join(RECORD);
     let written = byzantine_files::write_atomically(&path, format!("{behavior}\n").as_bytes());
@@ -50,9 +47,6 @@ pub fn write(behavior: Behavior, directory: &Path) -> Result<(), SidecarError> {
 }
 
 /// The version that a replica with this configuration runs. Changes nothing on disk.
-///
-/// # Errors
-/// [`SidecarError::BehaviorRecord`].
 pub fn of(config: &Config) -> Result<Behavior, SidecarError> {
     let known = of_replica(shared(config), &config.keys, &config.data)?;
     Ok(known.unwrap_or_default())

@@ -42,9 +42,6 @@ impl Configurations {
 
     /// Verifies the stored proofs, starting from the membership of epoch 0. `http` counts only while
     /// there are none.
-    ///
-    /// # Errors
-    /// [`SidecarError::Configuration`].
     pub fn load(&self, membership: Membership, http: HttpSettings) -> Result<Chain, SidecarError> {
         let mut chain = Chain::new(membership, http).accepting(self.accepted()?);
         loop {

@@ -73,9 +73,6 @@ pub fn behavior(path: &Path) -> Option<Behavior> {
 
 /// Checks that a directory is new or of this version, and changes nothing. Opening the journal or
 /// the ledger would: both mend what they take for damage.
-///
-/// # Errors
-/// [`SidecarError::DataFormat`] or [`SidecarError::DataDirectory`].
 pub fn check(path: &Path) -> Result<(), SidecarError> {
     let usable = match fs::read(path.join(FORMAT_FILE)) {
         Ok(named) => parse(&named).is_some(),

@@ -99,9 +99,6 @@ impl JournalLog {
 
     /// Begins a journal in place of one whose records are lost or cannot be relied on: all that it
     /// says is that this replica abstains. What was there is kept under other names.
-    ///
-    /// # Errors
-    /// [`SidecarError::Journal`]
     pub fn start_over(
         directory: &Path,
         members: usize,

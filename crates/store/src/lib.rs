@@ -1,9 +1,6 @@
 //! What a replica stores on disk: the journal, the ledger, large bodies, snapshots, keys.
 
-#![allow(
-    clippy::missing_errors_doc,
-    reason = "the error's type says it; what it does not say stands in the text"
-)]
+#![allow(clippy::missing_errors_doc, reason = "the error type says it")]
 
 pub mod app_volume;
 pub mod archive;

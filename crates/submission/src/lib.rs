@@ -3,10 +3,7 @@
 //! All queues here are bounded. A request that was accepted is answered once its leaf is
 //! certified; its client may give up at any time without harm.
 
-#![allow(
-    clippy::missing_errors_doc,
-    reason = "the error's type says it; what it does not say stands in the text"
-)]
+#![allow(clippy::missing_errors_doc, reason = "the error type says it")]
 
 pub mod outcalls;
 pub mod readers;

@@ -1,7 +1,5 @@
 """A counter that some requests break. Usage: brittle.py TYPE DATA FAULTS
 
-It has one thread. If FAULTS/threaded exists at its start, only calls wait for one another.
-
 /stall    Blocks all requests while the file FAULTS/locked or FAULTS/locked-REPLICA exists.
 /explode  Responds, and then exits.
 /store    Gets a 500 without any effect while FAULTS/full exists, unless FAULTS/spared-REPLICA does.
@@ -14,7 +12,7 @@ import json
 import os
 import sys
 import threading
-from http.server import BaseHTTPRequestHandler, HTTPServer, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 HAS_FILE = sys.argv[1] in ("Durable", "Directory")
@@ -23,7 +21,6 @@ FAULTS = Path(sys.argv[3])
 SPARED = FAULTS / f"spared-{os.environ['BYZANTINE_REPLICA']}"
 LOCKS = [FAULTS / "locked", FAULTS / f"locked-{os.environ['BYZANTINE_REPLICA']}"]
 STUCK = FAULTS / f"stuck-{os.environ['BYZANTINE_REPLICA']}"
-ONE_CALL = threading.Lock()
 
 state: dict[str, int] = {"count": 0, "ordinal": 0}
 if HAS_FILE and FILE.exists():
@@ -33,8 +30,7 @@ if HAS_FILE and FILE.exists():
 class Counter(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         if "byzantine-ordinal" in self.headers:
-            with ONE_CALL:
-                self.call(0)
+            self.call(0)
         elif self.path == "/snapshot":
             self.respond({"count": state["count"]})
         else:
@@ -42,8 +38,7 @@ class Counter(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["content-length"]))
-        with ONE_CALL:
-            self.call(1)
+        self.call(1)
 
     def do_PUT(self) -> None:
         state.update(json.loads(self.rfile.read(int(self.headers["content-length"]))))
@@ -77,5 +72,4 @@ class Counter(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
 
-SERVER = ThreadingHTTPServer if (FAULTS / "threaded").exists() else HTTPServer
-SERVER(("127.0.0.1", int(os.environ["PORT"])), Counter).serve_forever()
+HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Counter).serve_forever()

@@ -108,10 +108,7 @@ impl Spool {
     }
 
     /// The number of bytes that were pushed so far.
-    #[expect(
-        clippy::len_without_is_empty,
-        reason = "nothing asks whether it is empty"
-    )]
+    #[expect(clippy::len_without_is_empty, reason = "nothing needs it")]
     pub fn len(&self) -> u64 {
         self.length
     }

@@ -58,9 +58,6 @@ impl Rerun {
 
     /// Takes the old version's snapshot, in the empty directory `place`. For a `Directory` app,
     /// pass its `settings`, and stop it first.
-    ///
-    /// # Errors
-    /// Why no snapshot could be taken.
     pub async fn hand_over(
         &mut self,
         pause: &Pause,
@@ -82,9 +79,6 @@ impl Rerun {
 
     /// Gives a new version of a `Directory` app the old version's files. The app must then be
     /// started, stopped at the pause, and started again after [`Rerun::pass`].
-    ///
-    /// # Errors
-    /// Why the files could not be copied.
     pub fn import(&mut self, old: &HandedOver) -> Result<(), String> {
         let stores = self.directory.as_ref().zip(old.store.directories());
         let ((own, _), source) = stores.ok_or("the versions have different state types")?;

@@ -97,7 +97,7 @@ const TIMES_WAIT: Duration = Duration::from_secs(5);
 const WAITING: &str = "The app's files differ from those of other replicas, which replace them.";
 
 /// What the lifecycle has only for a `Directory` app.
-#[expect(clippy::struct_excessive_bools, reason = "each is set at its own time")]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Directory {
     pub(super) supervisor: Supervisor,
     pub(super) command_files: CommandFiles,
@@ -225,9 +225,8 @@ impl Lifecycle {
 
     fn note_difference(&mut self, call: u64) {
         (self.directory.has_differed, self.directory.is_muted) = (true, true);
-        self.directory
-            .point_state()
-            .tell(directory::Event::Halted(call));
+        let halted = directory::Event::Halted(call);
+        self.directory.point_state().tell(halted);
     }
 
     /// Halts an app that the sidecar has stopped, and treats it as if its replay had differed at
@@ -246,7 +245,7 @@ impl Lifecycle {
         let Some(applied) = self.applied().filter(|_| !is_checked) else {
             return;
         };
-        let error = match self.directory.find().await {
+        let error = match self.directory.placement.find().await {
             Ok(_) if applied < self.directory.last_call() => return,
             Ok(Some(point)) => return self.pass_point(point, applied).await,
             Ok(None) => ReplayError::MissingCall(applied + 1),
@@ -261,12 +260,12 @@ impl Lifecycle {
             self.announce_if_up_to_date();
         }
         while let Phase::Running { instance, applied } = self.phase.get()
-            && self.directory.may_have_reached(*applied)
+            && self.directory.placement.may_have_reached(*applied)
             && !self.app.has_late_call()
             && self.app.instances().current().as_ref() == Some(instance)
         {
             let (instance, applied) = (instance.clone(), *applied);
-            match self.directory.find().await {
+            match self.directory.placement.find().await {
                 Ok(Some(point)) if point.0.ordinal <= applied => {
                     self.pass_point(point, applied).await;
                 }
@@ -738,17 +737,6 @@ impl Directory {
         if let Some((digest, point)) = self.placement.adoption_in(execution) {
             self.adopt(digest, point);
         }
-    }
-
-    /// Whether an idle app whose last call is `applied` may have reached its next restart point.
-    pub(super) fn may_have_reached(&self, applied: u64) -> bool {
-        self.placement.may_have_reached(applied)
-    }
-
-    /// The next restart point, if the history has reached it.
-    pub(super) async fn find(&mut self) -> Result<Option<(RestartPoint, PointCause)>, LedgerError> {
-        let found = self.placement.find().await?;
-        Ok(found.map(|(place, cause)| (place.into(), cause)))
     }
 
     /// The last call in the newest snapshot.

@@ -235,10 +235,8 @@ impl Lifecycle {
             return;
         };
         self.directory.is_muted = false;
-        if !self
-            .directory
-            .note_serving(&mut self.app, &self.health, applied)
-        {
+        let (app, health) = (&mut self.app, &self.health);
+        if !self.directory.note_serving(app, health, applied) {
             tracing::warn!("the other replicas have certified other files; rebuilding the app");
             self.replayer.observe(replay::Event::Stopped);
             self.forget_state();

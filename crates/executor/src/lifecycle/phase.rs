@@ -102,6 +102,11 @@ impl Phases {
         self.enter(Phase::Running { instance, applied });
     }
 
+    /// The same during a replay.
+    pub(super) fn replay(&mut self, instance: Instance, applied: u64) {
+        self.enter(Phase::Replaying { instance, applied });
+    }
+
     /// Counts the next call as executed although it is not sent.
     pub(super) fn skip(&mut self, ordinal: u64) {
         if let Phase::Running { instance, applied } = &self.current

@@ -129,7 +129,7 @@ impl Placement {
     }
 
     /// Rules 66 and 82: the next point, if the history has reached it.
-    pub(super) async fn find(&mut self) -> Result<Option<(RestartPlace, PointCause)>, LedgerError> {
+    pub(super) async fn find(&mut self) -> Result<Option<(RestartPoint, PointCause)>, LedgerError> {
         if self.finder.point().is_none() {
             let (history, mut finder) = (Arc::clone(&self.history), self.finder);
             let chain = self.chain.clone();
@@ -140,7 +140,7 @@ impl Placement {
             self.finder = run_blocking(read).await?;
             self.post();
         }
-        Ok(self.finder.point())
+        Ok(self.finder.point().map(|(at, cause)| (at.into(), cause)))
     }
 
     /// Whether a call after `call` has been ordered. Returns false if the history cannot be read.

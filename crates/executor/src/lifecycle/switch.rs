@@ -128,11 +128,8 @@ impl Lifecycle {
             .start_command(run.label, run.files.1.point.time);
         confined
             .map_err(|error| format!("The command's connections cannot be blocked: {error}."))?;
-        let result = self
-            .directory
-            .command_files
-            .run(stopped, run.command, run.limit)
-            .await;
+        let files = &self.directory.command_files;
+        let result = files.run(stopped, run.command, run.limit).await;
         // The supervisor connects again once it has ended all processes of the command.
         drop(self.kill().await);
         result.map_err(|error| format!("The command could not be started: {error}."))

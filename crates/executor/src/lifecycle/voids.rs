@@ -37,17 +37,14 @@ impl Lifecycle {
             executed = self.replayer.executed_void(applied).await;
         }
         match (executed, self.phase.get()) {
-            (Ok(Some(call)), Phase::Running { instance, .. }) => {
+            (Ok(Some(call)), Phase::Running { instance, .. } | Phase::Halted { instance }) => {
+                let was_halted = self.is_halted();
                 self.void_write = Some((instance.clone(), call));
                 self.discard_void_write().await;
-            }
-            (Ok(Some(call)), Phase::Halted { instance }) => {
-                self.void_write = Some((instance.clone(), call));
-                self.discard_void_write().await;
-                if self.app.kind() == StateKind::Durable {
+                if was_halted {
                     self.supersede_stored_mismatch();
+                    self.forget_mismatch();
                 }
-                self.forget_mismatch();
             }
             (Err(error), state) => {
                 tracing::warn!(%error, "cannot read the votes for void requests");

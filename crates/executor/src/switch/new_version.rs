@@ -31,18 +31,11 @@ const STATE_IN_MEMORY: &str = "Every restart point would lose what the app keeps
 
 /// An app version other than the one that the service currently runs.
 pub(super) struct Candidate<'a> {
-    lifecycle: &'a mut Lifecycle,
-    switching: &'a Switching,
+    pub(super) lifecycle: &'a mut Lifecycle,
+    pub(super) switching: &'a Switching,
 }
 
-impl<'a> Candidate<'a> {
-    pub(super) const fn new(lifecycle: &'a mut Lifecycle, switching: &'a Switching) -> Self {
-        Self {
-            lifecycle,
-            switching,
-        }
-    }
-
+impl Candidate<'_> {
     /// Does the work of `role`, and returns when the role has ended.
     pub(super) async fn play(&mut self, role: &Role) {
         let roles = self.switching.roles.clone();
@@ -205,9 +198,8 @@ impl<'a> Candidate<'a> {
         handover: Handover,
     ) -> Result<Reached, String> {
         self.lifecycle.forget_state();
-        self.lifecycle
-            .health()
-            .rebuilding("Waiting for the new version to start.");
+        let detail = "Waiting for the new version to start.";
+        self.lifecycle.health().rebuilding(detail);
         if handover == Handover::Nothing {
             self.wait_until_up().await?;
             return Ok(Reached {
@@ -308,9 +300,8 @@ impl<'a> Candidate<'a> {
     /// Starts the app from its own snapshot, as every rebuild will. A version that cannot do that
     /// must not be approved.
     async fn start_from(&mut self, sequence: Sequence) -> Result<(), String> {
-        self.lifecycle
-            .health()
-            .rebuilding("Starting the new version from its own snapshot.");
+        let detail = "Starting the new version from its own snapshot.";
+        self.lifecycle.health().rebuilding(detail);
         let own = self.lifecycle.snapshots();
         if let Some(store) = own.directories().cloned() {
             // Nothing else collects the garbage of this store yet.

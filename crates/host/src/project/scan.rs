@@ -60,9 +60,6 @@ pub(super) struct Listing {
 
 /// Lists `root` without the data directory `own`, each directory before its entries. Both paths
 /// are canonical. No symbolic link is followed.
-///
-/// # Errors
-/// [`FileError::Read`] or [`ProjectError::TooLargeToCopy`].
 pub(super) fn list(root: &Path, own: &Path, source: &Source<'_>) -> Result<Listing, ProjectError> {
     let mut listing = Listing::default();
     let mut walk = crate::walk(root).sort_by_file_name().into_iter();

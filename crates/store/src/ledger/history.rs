@@ -55,9 +55,6 @@ pub trait History: Send + Sync {
 
     /// At most `limit` sequences from `sequence` on, ascending, and fewer only at the end. Those
     /// without calls may be left out.
-    ///
-    /// # Errors
-    /// The ledger's.
     fn call_ranges(&self, sequence: Sequence, limit: usize) -> Result<Vec<CallRange>, LedgerError> {
         let batches = self.calls_from(sequence, limit)?;
         Ok(batches.iter().filter_map(call_range).collect())

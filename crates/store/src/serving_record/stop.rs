@@ -91,9 +91,6 @@ impl StopRecord {
     }
 
     /// The record's file. A guard locks it for as long as it may write to it.
-    ///
-    /// # Errors
-    /// The system's.
     pub fn file(data: &Path) -> io::Result<File> {
         let mut options = File::options();
         options.read(true).write(true).create(true).truncate(false);

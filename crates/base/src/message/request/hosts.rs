@@ -86,9 +86,6 @@ pub struct Hosts {
 
 impl Hosts {
     /// For gateways that listen on loopback alone: loopback, and what is `listed`.
-    ///
-    /// # Errors
-    /// [`InvalidHost`].
     pub fn local(listed: &[String]) -> Result<Self, InvalidHost> {
         let hosts = Self::listing(listed, "localhost".to_owned())?;
         Ok(Self {
@@ -98,9 +95,6 @@ impl Hosts {
     }
 
     /// What is `listed`; if that is empty, loopback and the service's names in its cluster.
-    ///
-    /// # Errors
-    /// [`InvalidHost`].
     pub fn of(service: &ServiceName, listed: &[String]) -> Result<Self, InvalidHost> {
         let default = format!("{}.{}", service.name(), service.namespace());
         Ok(Self {
