@@ -55,9 +55,12 @@ impl GroupSize {
         let faults = (members - 1) / 3;
         let claims: Vec<Self> = claims.collect();
         let support = |claim: &Self| claims.iter().filter(|other| *other == claim).count();
-        let most = claims.iter().map(|claim| (support(claim), *claim)).max();
-        let believed = most.filter(|(support, _)| *support > faults);
-        believed.map_or(Self { faults, members }, |(_, claim)| claim)
+        // One report cannot deny that other addresses are members.
+        let needed = |claim: &Self| 1 + faults.max((claim.members < asked).into());
+        // Claims differ only if a replica is faulty, so a size without faults loses a tie.
+        let rank = |claim: &&Self| (support(claim), claim.faults > 0, std::cmp::Reverse(**claim));
+        let believed = claims.iter().filter(|it| support(it) >= needed(it));
+        (believed.max_by_key(rank).copied()).unwrap_or(Self { faults, members })
     }
 }
 
@@ -121,7 +124,8 @@ impl<D: Document> Document for &D {
 pub struct Reports<D = Status> {
     answers: Vec<(usize, Option<D>)>,
     size: GroupSize,
-    witnesses: usize,
+    /// How many members could be asked.
+    pub(crate) reachable: usize,
 }
 
 impl<D: Document> Reports<D> {
@@ -140,11 +144,10 @@ impl<D: Document> Reports<D> {
             GroupSize::claimed(reports.filter_map(D::size), answers.len())
         });
         let asked = answers.iter().filter(|(number, _)| *number < size.members);
-        let witnesses = asked.count().clamp(1, size.faults + 1);
         Self {
+            reachable: asked.count(),
             answers,
             size,
-            witnesses,
         }
     }
 
@@ -152,14 +155,13 @@ impl<D: Document> Reports<D> {
     /// whatever number its report claims.
     pub fn of_addresses(answers: Vec<Option<D>>) -> Self {
         let size = GroupSize::claimed(answers.iter().flatten().filter_map(D::size), answers.len());
-        let witnesses = answers.len().clamp(1, size.faults + 1);
         let numbered = |(place, answer): (usize, Option<D>)| {
             (answer.as_ref().and_then(D::author).unwrap_or(place), answer)
         };
         Self {
+            reachable: answers.len(),
             answers: answers.into_iter().enumerate().map(numbered).collect(),
             size,
-            witnesses,
         }
     }
 
@@ -169,8 +171,14 @@ impl<D: Document> Reports<D> {
     }
 
     /// How many members must say something before it is believed.
-    pub const fn witnesses(&self) -> usize {
-        self.witnesses
+    pub fn witnesses(&self) -> usize {
+        self.reachable.clamp(1, self.size.faults + 1)
+    }
+
+    /// Says that only so many members could be asked, because the others are in other clusters.
+    #[must_use]
+    pub fn reaching(self, reachable: usize) -> Self {
+        Self { reachable, ..self }
     }
 
     /// Each replica that was asked, with its report if it gave one.
@@ -196,7 +204,7 @@ impl<D: Document> Reports<D> {
 
     /// Whether enough members say so.
     pub fn is_said(&self, says: impl Fn(&D) -> bool) -> bool {
-        self.count(says) >= self.witnesses
+        self.count(says) >= self.witnesses()
     }
 
     /// Everything that a member names, with the members that name it.
@@ -219,7 +227,7 @@ impl<D: Document> Reports<D> {
         names: impl Fn(&'a D) -> I,
     ) -> BTreeSet<T> {
         let tally = self.tally(names).into_iter();
-        let believed = tally.filter(|(_, by)| by.len() >= self.witnesses);
+        let believed = tally.filter(|(_, by)| by.len() >= self.witnesses());
         believed.map(|(name, _)| name).collect()
     }
 
@@ -229,14 +237,14 @@ impl<D: Document> Reports<D> {
         claim: impl Fn(&'a D) -> Option<T>,
     ) -> Option<(T, Vec<usize>)> {
         let most = self.tally(claim).into_iter().max_by_key(|(_, by)| by.len());
-        most.filter(|(_, by)| by.len() >= self.witnesses)
+        most.filter(|(_, by)| by.len() >= self.witnesses())
     }
 
     /// The highest value that enough members have reached, so that a correct one has.
     pub fn reached<'a, T: Ord>(&'a self, value: impl Fn(&'a D) -> Option<T>) -> Option<T> {
         let mut values: Vec<T> = self.members().filter_map(value).collect();
         values.sort_unstable();
-        values.into_iter().nth_back(self.witnesses - 1)
+        values.into_iter().nth_back(self.witnesses() - 1)
     }
 
     fn numbered_members(&self) -> impl Iterator<Item = (usize, &D)> + Clone {

@@ -114,16 +114,17 @@ impl Reports {
     }
 
     /// How many members gave no report, but are connected to members that have a quorum. They can
-    /// only make the verdict unknown, so all reports suffice where those are too few.
+    /// only make the verdict unknown, so one report suffices unless all members were asked.
     fn unheard(&self) -> usize {
         let needed = self.witnesses().min(self.members().count());
+        let is_partial = self.reachable < self.size().members();
         let mut linked = self.tally(|report| {
             let peers = report.peers.iter().filter(|peer| peer.connected);
             let all = peers.map(|peer| peer.replica).chain([report.replica]);
             all.filter(|_| !report.is_cut_off())
         });
         linked.retain(|replica, by| {
-            usize::from(*replica) < self.size().members() && by.len() >= needed
+            usize::from(*replica) < self.size().members() && (is_partial || by.len() >= needed)
         });
         // A report may bear a false number, so this subtracts reports and not numbers.
         let is_heard =

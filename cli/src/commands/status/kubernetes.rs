@@ -40,10 +40,11 @@ impl Target {
         let asked = join_all(resource.members.iter().map(ask)).await;
         let (pods, answers): (_, Vec<_>) = asked.into_iter().unzip();
         let answers = Reports::new(resource.size(), answers.into_iter().enumerate());
+        let local = resource.members.iter().filter(|member| !member.remote);
         Ok(Survey {
+            answers: answers.reaching(local.count()),
             resource,
             pods,
-            answers,
         })
     }
 }

@@ -51,6 +51,7 @@ impl ResourceStatus {
 #[serde(default)]
 pub(crate) struct Member {
     pub(crate) pod: Option<String>,
+    pub(crate) remote: bool,
     pub(crate) message: String,
 }
 

@@ -77,6 +77,34 @@ fn the_verdict_is_what_clients_experience() {
 }
 
 #[test]
+fn one_of_two_addresses_cannot_show_that_there_is_no_quorum() {
+    let mut two = answers("rp??")[..2].to_vec();
+    assert_eq!(of(two.clone()).verdict(), Verdict::Unknown);
+    for (members, faults) in [(100, 33), (1, 0), (2, 0), (4, 1)] {
+        two = answers("rr??")[..2].to_vec();
+        let liar = two[1].as_mut().unwrap();
+        (liar.members, liar.fault_tolerance, liar.peers) = (members, faults, Vec::new());
+        assert_eq!(of(two).verdict(), Verdict::Unknown, "n = {members}");
+    }
+}
+
+#[test]
+fn one_of_three_addresses_cannot_claim_to_be_the_whole_service() {
+    let three = vec![answers("r").remove(0), None, None];
+    assert_eq!(of(three).verdict(), Verdict::NoQuorum);
+}
+
+#[test]
+fn the_only_replica_in_a_cluster_is_believed() {
+    let reports = Reports::new(
+        GroupSize::new(4, 1),
+        answers("x???").into_iter().enumerate(),
+    );
+    assert_eq!(reports.clone().verdict(), Verdict::Unknown);
+    assert_eq!(reports.reaching(1).verdict(), Verdict::RequestsFail);
+}
+
+#[test]
 fn only_the_recent_calls_of_members_count() {
     let mut answers = answers("rrrxx");
     let guest = answers[4].as_mut().unwrap();
