@@ -39,7 +39,7 @@ const MAY_LINK: &str = "
     byzantine-chart:
     byzantine-harness: adversary
     byzantine-acceptance: harness
-    byzantine-scripted: harness
+    byzantine-scripted: harness test-support
     byzantine-benchmarks: harness
     byzantine-demos: harness
     byzantine-e2e: harness

@@ -230,7 +230,7 @@ impl Executor {
 
     /// Runs until the driver stops, or the disk fails: nothing may be executed unnoted.
     pub async fn run(mut self) {
-        let mark = self.lifecycle.marks().early_mark();
+        let mark = self.lifecycle.marks.early_mark();
         let marking = mark.follow(self.port.diverged.clone());
         let stopped = tokio::select! {
             biased;
@@ -254,7 +254,7 @@ impl Executor {
         {
             return Ok(());
         }
-        let mut roles = self.switching.roles().clone();
+        let mut roles = self.switching.roles.clone();
         let mut checks = tokio::time::interval(self.lifecycle.app.instances().check_interval());
         checks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {

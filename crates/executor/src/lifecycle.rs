@@ -85,7 +85,7 @@ pub(crate) struct Lifecycle {
     replayer: Replayer,
     snapshots: Arc<Snapshots>,
     directory: OnlyDirectory,
-    marks: DataMarks,
+    pub(crate) marks: DataMarks,
     doubts: Doubts,
     /// The order in which a `Memory` or `Durable` app tries its starting points.
     order: Rebuild,
@@ -165,10 +165,6 @@ impl Lifecycle {
 
     pub(crate) const fn app_and_health(&mut self) -> (&mut Caller, &Health) {
         (&mut self.app, &self.health)
-    }
-
-    pub(crate) const fn marks(&self) -> &DataMarks {
-        &self.marks
     }
 
     /// Whether the sidecar itself starts and stops the app.

@@ -35,7 +35,7 @@ const REPLAYED: &str = "began-by-replay";
 /// What the executor needs to take part in switches.
 pub struct Switching {
     config: Arc<Config>,
-    roles: Roles,
+    pub(super) roles: Roles,
     settings: Arc<VersionSettings>,
     versions: Arc<Versions>,
     ledger: Arc<Ledger>,
@@ -64,10 +64,6 @@ impl Switching {
             attempts,
             last_role: None,
         }
-    }
-
-    pub(super) const fn roles(&self) -> &Roles {
-        &self.roles
     }
 
     /// `None` while the work goes on.

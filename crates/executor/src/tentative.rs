@@ -105,7 +105,7 @@ impl Executor {
             return;
         }
         let sequence = execution.sequence;
-        let is_own = self.switching.roles().executes(sequence);
+        let is_own = self.switching.roles.executes(sequence);
         let first = execution.items.iter().find_map(ordinal).filter(|_| is_own);
         let Some(instance) = first.and_then(|it| self.lifecycle.ready(sequence, it)) else {
             return;

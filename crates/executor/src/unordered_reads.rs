@@ -29,7 +29,7 @@ impl Executor {
             .extend((0..arrivals.len()).map_while(|_| arrivals.try_recv().ok()));
         for read in std::mem::take(&mut self.unordered_reads) {
             let sequence = read.call.place.sequence;
-            if !self.switching.roles().executes(sequence) || read.deadline <= Instant::now() {
+            if !self.switching.roles.executes(sequence) || read.deadline <= Instant::now() {
                 read.report(None);
                 continue;
             }

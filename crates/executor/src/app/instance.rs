@@ -258,7 +258,7 @@ impl Instances {
             Instance::Named(content) => content,
             Instance::Downtimes(_) | Instance::Supervised(_) => b"-",
         };
-        // In place, which needs no free space. The sync keeps a power failure from emptying it.
+        // An empty record costs a restart of the app, so it is synced.
         let written = std::fs::File::create(&self.record)
             .and_then(|mut file| file.write_all(content).and_then(|()| file.sync_data()));
         if let Err(error) = written {

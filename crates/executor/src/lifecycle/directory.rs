@@ -182,7 +182,8 @@ impl Lifecycle {
             (self.directory.is_muted && differences.is_active()).then(|| differences.lock().owed());
         self.replayer.set_owed(owed.unwrap_or(u64::MAX));
         self.replayer.suspect(self.app.take_dropped());
-        let (started, applied) = self.restore_and_start().await;
+        let started = self.restore_and_start().await;
+        let applied = self.directory.started_after;
         self.directory.next_start = started.is_err().then(|| Instant::now() + START_PAUSE);
         let instance = match started {
             Ok(instance) => instance,
@@ -552,9 +553,8 @@ impl Lifecycle {
     }
 
     /// Kills the app, restores the newest snapshot or else the base (the app's initial files), and
-    /// starts the app again. Returns the new instance and the last call in the restored files. If the
-    /// app keeps failing to start while there are kept files, its last instance is the error.
-    pub(super) async fn restore_and_start(&mut self) -> (Result<Instance, Instance>, u64) {
+    /// starts the app again. If it keeps failing while there are kept files, the error is its last instance.
+    pub(super) async fn restore_and_start(&mut self) -> Result<Instance, Instance> {
         let mut starts = 0;
         loop {
             self.health
@@ -568,7 +568,7 @@ impl Lifecycle {
             let started = self.start(stopped, point, Duration::ZERO).await;
             starts += 1;
             if started.is_ok() || (starts >= MAX_STARTS && self.directory.store.kept().is_some()) {
-                return (started, self.directory.started_after);
+                return started;
             }
         }
     }

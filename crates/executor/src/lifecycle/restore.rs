@@ -67,8 +67,7 @@ impl Lifecycle {
         self.idle.clear().is_ok()
     }
 
-    /// Writes the idle record if a `Memory` app has executed every call, and clears it otherwise. Call
-    /// this before the executor waits for a batch.
+    /// Before a wait for a batch: writes the idle record of an up-to-date `Memory` app, or else clears it.
     pub(crate) fn begin_idle(&mut self) -> io::Result<()> {
         if self.app.kind() != StateKind::Memory {
             return Ok(());
