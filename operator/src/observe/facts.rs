@@ -38,9 +38,8 @@ impl<'a> Facts<'a> {
 
     /// The behavior version of the service. Sidecars that report none, as 0, run version 1.
     pub fn behavior(&self) -> Option<u32> {
-        self.reports
-            .named(|report| [report.behavior.max(1)])
-            .pop_first()
+        let version = |it: &Report| [std::num::NonZero::new(it.behavior).map_or(1, u32::from)];
+        self.reports.named(version).pop_first()
     }
 
     /// The library of the serving app version, which has this label, if f+1 sidecars report it.
