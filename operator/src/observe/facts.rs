@@ -38,7 +38,7 @@ impl<'a> Facts<'a> {
 
     /// The behavior version of the service. Sidecars that report none, as 0, run version 1.
     pub fn behavior(&self) -> Option<u32> {
-        let version = |it: &Report| [std::num::NonZero::new(it.behavior).map_or(1, u32::from)];
+        let version = |it: &&Report| [std::num::NonZero::new(it.behavior).map_or(1, u32::from)];
         self.reports.named(version).pop_first()
     }
 
