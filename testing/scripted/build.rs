@@ -1,4 +1,4 @@
-//! Keeps every service of these tests at the behavior version with which it was created.
+//! Before adoption: every service of these tests keeps the version with which it was created.
 
 fn main() {
     // Cargo also sets it when it runs the tests, which cannot do so themselves without unsafe code.

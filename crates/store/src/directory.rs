@@ -13,8 +13,6 @@ use byzantine_behavior::Version;
 pub use legacy::allow_reconfiguration;
 pub use raising::allow;
 
-use crate::record::may_exist;
-
 /// The ledger's file.
 pub const LEDGER: &str = "ledger.redb";
 
@@ -61,7 +59,8 @@ fn parse(named: &[u8]) -> Option<(u32, Behavior)> {
 }
 
 fn has_data(path: &Path) -> bool {
-    may_exist(&path.join(LEDGER)) || may_exist(&path.join(JOURNAL))
+    let may_exist = |name: &str| path.join(name).try_exists().unwrap_or(true);
+    may_exist(LEDGER) || may_exist(JOURNAL)
 }
 
 /// The behavior version that the directory's data was written with; `None` if it has no data.

@@ -605,6 +605,7 @@ fn start_executor(
     (executions, outcomes, diverged, announced, running)
 }
 
+/// Before adoption: the parts have the rules of the version that the bench has stored.
 fn executor_parts(
     config: Config,
     storage: &Storage,
