@@ -382,7 +382,7 @@ fn voiding() -> String {
          | the time for which a vote counts | {} seconds of agreed time, within its epoch | the member votes again if its administrator's approval stands, or if another member invites it |\n\
          | approvals of [`byz void`](../guides/state-and-snapshots.md#void-a-write) that a replica holds | 1 | a new one replaces it |\n\
          | calls with the votes of f+1 members, but not of a quorum | {REMEMBERED_VOTED_CALLS} | the oldest is forgotten |\n\
-         | replayed writes with a 502, among which a [differing replay](../guides/state-and-snapshots.md#requests-that-break-a-replay) looks for those | {REMEMBERED_502_WRITES} | the oldest is forgotten |\n\
+         | replayed writes with a 502, among which a [differing replay](../guides/state-and-snapshots.md#failed-writes) looks for those | {REMEMBERED_502_WRITES} | the oldest is forgotten |\n\
          | void requests on `/voids`, for each ground | {LISTED_VOIDS} | earlier ones are not listed, and stay void |\n\n\
          The number of void requests is not limited. Each takes the votes of a quorum.\n",
         VOTE_LIFETIME_MS / 1000,
@@ -602,7 +602,7 @@ fn tools() -> String {
 
 | Item | Limit |
 |---|---|
-| the snapshots that a replica offers to [`byz export`](backups.md#exports) | the newest {EXPORT_OFFERS}, described in at most 256 KiB |
+| the snapshots that a replica offers to [`byz export`](../guides/your-data.md#exports) | the newest {EXPORT_OFFERS}, described in at most 256 KiB |
 | the entries and the listing of an export | those of a snapshot, for the base and the snapshot together |
 | the wait for offers | 2 minutes; 3 seconds for the last f replicas, once the others agree |
 | a replica that sends no chunk for a minute | is not asked again |
