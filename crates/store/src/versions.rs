@@ -207,7 +207,10 @@ impl Versions {
         }
         let mut store = Snapshots::open(path.join(SNAPSHOTS))?;
         if let Some(settings) = &self.settings {
-            store = store.with_directories(Arc::new(DirectorySnapshots::open(&path, settings)?));
+            let all = directories(&self.data).flat_map(|version| [version.join(HANDOVER), version]);
+            let files = DirectorySnapshots::open(&path, settings)?;
+            let files = files.sharing_with(all.filter(|other| *other != path));
+            store = store.with_directories(Arc::new(files));
         }
         self.sync_ancestors(&path)?;
         Ok(Arc::clone(open.entry(path).or_insert(Arc::new(store))))

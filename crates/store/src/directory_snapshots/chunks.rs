@@ -1,12 +1,14 @@
 //! Stores content in chunks, each once, in a file named after its digest.
 //!
-//! A chunk gets its name only after it is synced, and is checked whenever it is read.
+//! A chunk gets its name only after it is synced, and is checked whenever it is read. The stores of one
+//! replica share equal chunks as hard links, so a handover needs no space for the content that the old
+//! version's snapshot has.
 
 use std::collections::HashSet;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 use byzantine_base::config::limits::DIRECTORY_CHUNK_BYTES;
 use byzantine_base::error::SnapshotError;
@@ -25,6 +27,8 @@ pub(super) struct Chunks {
     directory: PathBuf,
     present: Mutex<HashSet<Digest>>,
     disk: DiskMonitor,
+    /// The chunk directories of the replica's other stores.
+    others: OnceLock<Vec<PathBuf>>,
 }
 
 /// New chunks that are not durable yet. Those that are not committed are removed on drop.
@@ -63,6 +67,21 @@ impl Chunks {
             disk: DiskMonitor::new(directory.clone()),
             directory,
             present: Mutex::new(present),
+            others: OnceLock::new(),
+        })
+    }
+
+    /// Links new chunks from these directories if they are there. Only the first call counts.
+    pub(super) fn share_with(&self, others: Vec<PathBuf>) {
+        self.others.get_or_init(|| others);
+    }
+
+    /// Gives `path` an intact chunk of another store. False if there is none, or the file system has
+    /// no hard links.
+    fn link(&self, digest: &Digest, path: &Path) -> bool {
+        self.others.get().into_iter().flatten().any(|other| {
+            intact_chunk(other, digest).is_some()
+                && fs::hard_link(other.join(digest.to_string()), path).is_ok()
         })
     }
 
@@ -144,16 +163,20 @@ impl Staging {
         if self.has(&digest) {
             return Ok(());
         }
-        if self.chunks.disk.measure(0) == FreeSpace::None {
-            return Err(failed(&self.chunks.directory)(
-                io::ErrorKind::StorageFull.into(),
-            ));
-        }
         if self.staged.is_empty() {
+            // A leftover could be a link, through which a write would reach another store.
+            byzantine_files::remove_all(&self.directory).map_err(failed(&self.directory))?;
             fs::create_dir_all(&self.directory).map_err(failed(&self.directory))?;
         }
         let path = self.directory.join(digest.to_string());
-        fs::write(&path, bytes).map_err(failed(&path))?;
+        if !self.chunks.link(&digest, &path) {
+            if self.chunks.disk.measure(0) == FreeSpace::None {
+                return Err(failed(&self.chunks.directory)(
+                    io::ErrorKind::StorageFull.into(),
+                ));
+            }
+            fs::write(&path, bytes).map_err(failed(&path))?;
+        }
         self.staged.insert(digest);
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! Passes the files of one app version on to the next, whose bases may differ.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 
 use byzantine_base::error::SnapshotError;
@@ -34,6 +34,14 @@ impl DirectorySnapshots {
         roots.forget();
         self.has_garbage.store(true, Ordering::Relaxed);
         self.capture_roots(&mut roots, point, Shutdown::Clean, false)
+    }
+
+    /// Shares new chunks with the stores in these directories, which need not exist yet.
+    #[must_use]
+    pub fn sharing_with(self, others: impl IntoIterator<Item = PathBuf>) -> Self {
+        let chunks = others.into_iter().map(|data| data.join(STORE).join(CHUNKS));
+        self.chunks.share_with(chunks.collect());
+        self
     }
 
     /// The listing of a snapshot in a store that another process uses.
