@@ -444,6 +444,16 @@ impl Recorder<'_> {
         if let Some(root) = project {
             let linked = self.arguments.linked(root)?;
             version = self.tree(root, &Source::Project { linked: &linked }, &purged.project)?;
+            let edits = purged.edits(root);
+            if !edits.is_empty() {
+                let paths: Vec<_> = edits.iter().map(|path| path.display()).collect();
+                output::warn(format_args!(
+                    "these edits of the project are left out, because a purge has made those paths \
+                     the app's own data: {}\n  next: change the replicas' files with `byz exec`, and \
+                     move these out of the project",
+                    summary(&paths)
+                ));
+            }
         }
         let seed = if let Some(earlier) = earlier {
             version.keep_times_of(&earlier.version);

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use byzantine_cli_base::files;
 use byzantine_store::directory_snapshots::{Listing, Node};
@@ -26,11 +27,27 @@ use crate::project::ProjectError;
 pub(super) struct Purged {
     pub(super) project: Vec<StoredPath>,
     pub(super) seed: Vec<StoredPath>,
+    /// When the last purge did so. Earlier releases do not record it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    at: Option<SystemTime>,
 }
 
 impl Purged {
     pub(super) const fn is_empty(&self) -> bool {
         self.project.is_empty() && self.seed.is_empty()
+    }
+
+    /// The files of the project at `root` that are left out, and were modified after the purge.
+    pub(super) fn edits(&self, root: &Path) -> Vec<PathBuf> {
+        let is_edited = |path: &PathBuf| {
+            let file = root.join(path).symlink_metadata().ok();
+            let modified = file
+                .filter(|file| !file.is_dir())
+                .and_then(|file| file.modified().ok());
+            self.at.is_some() && modified > self.at
+        };
+        let paths = self.project.iter().map(StoredPath::to_path);
+        paths.filter(is_edited).collect()
     }
 }
 
@@ -72,6 +89,7 @@ impl Base {
             working,
         );
         trim(&mut record.seed, &mut record.purged.seed, listing, DATA);
+        record.purged.at = Some(SystemTime::now());
         Ok(files::write_record(&file, &record)?)
     }
 
@@ -103,4 +121,33 @@ fn trim(tree: &mut Tree, purged: &mut Vec<StoredPath>, listing: &Listing, root: 
         .entries()
         .filter(|(path, _)| tree.entry(path).is_none());
     purged.extend(gone.map(|(path, _)| path.to_owned().into()));
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn only_files_that_were_modified_after_the_purge_count_as_edits() {
+        let (root, at) = (tempfile::tempdir().unwrap(), SystemTime::now());
+        let hour = Duration::from_hours(1);
+        for (name, modified) in [
+            ("old", at - hour),
+            ("edited", at + hour),
+            ("code", at + hour),
+        ] {
+            let file = std::fs::File::create(root.path().join(name)).unwrap();
+            file.set_modified(modified).unwrap();
+        }
+        let paths = ["old", "edited", "deleted"].map(|name| PathBuf::from(name).into());
+        let mut purged = Purged {
+            project: paths.to_vec(),
+            ..Purged::default()
+        };
+        assert!(purged.edits(root.path()).is_empty());
+        purged.at = Some(at);
+        assert_eq!(purged.edits(root.path()), [Path::new("edited")]);
+    }
 }
