@@ -151,6 +151,8 @@ features! {
     ClientAddress: 9, Adoptable;
     /// With provided determinism, the health path is requested only until the app has started.
     StartupHealth: 9, Adoptable;
+    /// The pause of a switch is a restart point, so a `Directory` app resumes from an aborted one without a replay.
+    PausePoints: 9, Adoptable;
     /// The wall clock has microseconds.
     MicrosecondClock: 9, Library;
     /// Connections to other services fail, unless `spec.outbound.direct` is `Allow`.

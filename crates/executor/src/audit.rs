@@ -21,6 +21,7 @@ use byzantine_config::{Connections, Reader, ReaderPaths};
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Blob, Execution, ExecutionItem, Sequence};
 use byzantine_proof::Chain;
+use byzantine_recovery::Pause;
 use byzantine_store::blobs::BlobStore;
 use byzantine_store::directory_snapshots::{DirectorySnapshots, RestartPoint};
 use byzantine_store::restart_record;
@@ -84,7 +85,8 @@ impl Rerun {
             store.restore()?;
             inputs.start_at(None);
             let (every, at_most) = (settings.restart_every, settings.restart_at_most);
-            directory = Some((store, Points::new(every, at_most)));
+            let pauses = Pause::places(chain, inputs.not_before_first_start(0));
+            directory = Some((store, Points::new(every, at_most).with_pauses(pauses)));
         }
         let (waiting, log) = (inputs.upstreams(), given(Vec::new(), &blobs));
         let mut rerun = Self {

@@ -247,6 +247,7 @@ impl Executor {
     /// Executes batches until the driver stops, beginning with `first` if there is one.
     async fn serve(&mut self, first: Option<Execution>, log: &mut OutcomeLog) -> io::Result<()> {
         if self.lifecycle.applied().is_none() {
+            self.tidy_after_abort().await;
             self.lifecycle.bring_up_to_date().await;
         }
         if let Some(execution) = first

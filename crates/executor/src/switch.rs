@@ -15,7 +15,7 @@ use std::sync::Arc;
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_config::Config;
 use byzantine_consensus::{Execution, Sequence};
-use byzantine_proof::{Configuration, Handover};
+use byzantine_proof::{Change, Configuration, Handover, Step};
 use byzantine_store::ledger::Ledger;
 use byzantine_store::version_settings::VersionSettings;
 use byzantine_store::versions::{self, Versions};
@@ -195,6 +195,16 @@ impl Executor {
     fn note_passed(&mut self, Passed { sequence, call }: Passed) {
         self.lifecycle.advance(sequence, call);
         self.snapshots.skip_to(sequence);
+    }
+
+    /// Rule 47: removes the files of a version whose switch was just aborted, since the old version may
+    /// need their space to start.
+    pub(super) async fn tidy_after_abort(&self) {
+        let roles = &self.switching.roles;
+        let is_abort = |step: &Arc<Step>| matches!(step.change(), Change::Abort);
+        if roles.chain().steps().last().is_some_and(is_abort) && roles.current() == Role::Serving {
+            self.tidy_versions().await;
+        }
     }
 
     /// Removes the files of versions that are no longer needed.

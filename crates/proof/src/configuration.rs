@@ -232,6 +232,13 @@ impl Configuration {
         self.switch.as_ref()
     }
 
+    /// Whether the service is paused, and a `Directory` app has a restart point at that pause.
+    pub fn pauses_at_restart_point(&self) -> bool {
+        let by_snapshot = |switch: &Switch| switch.handover == Handover::Snapshot;
+        self.switch().is_some_and(by_snapshot)
+            && self.http.has(byzantine_behavior::Feature::PausePoints)
+    }
+
     /// The HTTP settings.
     pub const fn http(&self) -> &HttpSettings {
         &self.http

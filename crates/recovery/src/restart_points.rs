@@ -1,5 +1,5 @@
-//! Finds the next restart point of any kind: one that the members request, or one that
-//! [`RestartSchedule`] places by the number of calls.
+//! Finds the next restart point of any kind: one that the members request, the pause of a switch, or
+//! one that [`RestartSchedule`] places by the number of calls.
 //!
 //! The executor learns the order from the batches that it runs, and otherwise from the ledger. An
 //! idle point has the time of the call before it, because the next one may not exist yet.
@@ -46,9 +46,11 @@ pub enum PointCause {
     Votes,
     /// The kept files with this digest take the place of the app's.
     Adoption(Digest),
+    /// The service has paused for a switch.
+    Pause,
 }
 
-/// Finds the next scheduled or requested restart point from the committed order alone. Any call may
+/// Finds the next restart point from the committed order alone. Any call may
 /// request a point, so the results cover only the calls that were observed without a gap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PointFinder {
@@ -57,6 +59,8 @@ pub struct PointFinder {
     seen: u64,
     last_app_call: u64,
     requested: Option<(RestartPlace, PointCause)>,
+    /// The first pause that follows a call after the previous point.
+    pause: Option<RestartPlace>,
 }
 
 impl PointFinder {
@@ -69,7 +73,22 @@ impl PointFinder {
             seen: origin,
             last_app_call: origin,
             requested: None,
+            pause: None,
         }
+    }
+
+    /// Rule 46: adds the pauses of the log, in their order. They must include each one that precedes
+    /// an observed call, and must be given again after [`Self::count_from`].
+    #[must_use]
+    pub fn with_pauses(self, pauses: impl IntoIterator<Item = RestartPlace>) -> Self {
+        let is_next = |pause: &RestartPlace| self.schedule.allows_pause_after(pause.ordinal);
+        let pause = pauses.into_iter().find(is_next);
+        Self { pause, ..self }
+    }
+
+    /// Whether a pause lies ahead. It is a point unless another one follows the same call.
+    pub const fn has_pause(&self) -> bool {
+        self.pause.is_some()
     }
 
     /// Counts from this point.
@@ -95,10 +114,10 @@ impl PointFinder {
         &self.schedule
     }
 
-    /// The previous point, or the requested point after it once that is certain.
+    /// The previous point, or the requested point or pause after it once that is certain.
     pub fn last_point(&self) -> LastPoint {
-        let requested = self.certain_request();
-        requested.map_or(self.last_point, |(it, _)| {
+        let next = self.certain_pause().or_else(|| self.certain_request());
+        next.map_or(self.last_point, |(it, _)| {
             LastPoint::new(it.ordinal, it.time.0)
         })
     }
@@ -115,21 +134,25 @@ impl PointFinder {
             .then(|| self.seen.saturating_add(1))
     }
 
-    /// The next point, once it is known. Of two after the same call, the requested one counts.
+    /// The next point, once it is known. Of two after the same call, the requested one counts, and
+    /// a pause replaces only a forced one.
     pub fn point(&self) -> Option<(RestartPlace, PointCause)> {
         let scheduled = self.schedule.point().filter(|it| it.ordinal <= self.seen);
-        self.certain_request()
+        self.certain_pause()
+            .or_else(|| self.certain_request())
             .or_else(|| Some((scheduled?, PointCause::Schedule)))
     }
 
     /// The last call that is known to precede the next point.
     pub fn last_call(&self) -> u64 {
-        self.schedule.last_call().min(self.seen)
+        let last = self.schedule.last_call().min(self.seen);
+        self.pause.map_or(last, |pause| last.min(pause.ordinal))
     }
 
-    /// Whether no requested point lies at or before this call.
+    /// Whether no requested point and no pause lies at or before this call.
     pub fn is_clear_through(&self, call: u64) -> bool {
-        call < self.seen || (call == self.seen && self.requested.is_none())
+        self.pause.is_none_or(|pause| call < pause.ordinal)
+            && (call < self.seen || (call == self.seen && self.requested.is_none()))
     }
 
     /// Takes note of a committed sequence whose requests are not at hand; see [`RestartSchedule::observe`].
@@ -183,6 +206,15 @@ impl PointFinder {
         if self.requested.is_none() {
             self.seen = self.seen.max(call.saturating_sub(1));
         }
+    }
+
+    /// The pause, once no other point can precede it.
+    fn certain_pause(&self) -> Option<(RestartPlace, PointCause)> {
+        let (pause, requested) = (self.pause?, self.requested.map(|(place, _)| place.ordinal));
+        let is_first = pause.ordinal <= self.seen
+            && self.schedule.yields_to_pause_after(pause.ordinal)
+            && requested.is_none_or(|call| call > pause.ordinal);
+        is_first.then_some((pause, PointCause::Pause))
     }
 
     /// The requested point, once no scheduled point can precede it. An earlier point would change

@@ -200,6 +200,17 @@ impl RestartSchedule {
         call > self.first
     }
 
+    /// Rule 46: whether a pause after this call can be a later point than the one at the origin.
+    pub(crate) const fn allows_pause_after(&self, call: u64) -> bool {
+        call > self.origin && call >= self.first
+    }
+
+    /// Whether a pause after this call comes before the next point. A due point lies at the pause at
+    /// the latest, which is an idle moment. A forced one would have to wait for the next call.
+    pub(crate) const fn yields_to_pause_after(&self, call: u64) -> bool {
+        call < self.due() || (call == self.due() && self.is_exact())
+    }
+
     const fn forced(&self) -> u64 {
         self.after(self.at_most)
     }

@@ -1,7 +1,9 @@
 //! The decisions of an app switch that follow from the configurations and approvals.
 
-use byzantine_consensus::{Approvals, Sequence};
+use byzantine_consensus::{Approvals, Sequence, UnixMillis};
 use byzantine_proof::{Chain, Change, Configuration, Digest, Membership, Step, Switch};
+
+use crate::restart_schedule::RestartPlace;
 
 /// A switch, and the place in the log at which the service paused for it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,6 +32,18 @@ impl Pause {
             let is_it =
                 matches!(resumed.change(), Change::Resume(_)) && configuration.app() == label;
             Some((is_it.then(|| Self::of(paused))??, configuration))
+        })
+    }
+
+    /// Rule 46: the places of the pauses that can be restart points, in the order of the log. None
+    /// has an earlier time than the app's `first_start`.
+    pub fn places(chain: &Chain, first_start: u64) -> impl Iterator<Item = RestartPlace> {
+        let steps = chain.steps().iter();
+        let pauses = steps.filter(|step| step.configuration().pauses_at_restart_point());
+        pauses.map(move |step| {
+            let leaf = step.proof().leaf();
+            let time = UnixMillis(leaf.time_ms.max(first_start));
+            RestartPlace::new(leaf.calls, Sequence(leaf.sequence), time)
         })
     }
 

@@ -16,6 +16,19 @@ pub struct HeldData {
     /// The service's latest purge that this replica knows of.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub purge: Option<PurgeStatus>,
+    /// Present for a `Directory` app.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub switch_room: Option<SwitchRoom>,
+}
+
+/// The disk space for the copy of the app's data that a switch adds.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub struct SwitchRoom {
+    /// An estimate of that copy's size. A sidecar gives that of its newest snapshot.
+    pub needed_bytes: u64,
+    /// How much can be written to the ledger's volume before requests are refused.
+    pub spare_bytes: u64,
 }
 
 /// How far a replica is with a purge.

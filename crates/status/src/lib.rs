@@ -43,7 +43,7 @@ pub use directory::{DirectoryDifference, DirectoryStatus};
 pub use evidence::EvidenceStatus;
 pub use file_causes::{ExplainedFile, FileCause};
 pub use file_causes::{ORDER_ADVICE, ORDER_SOURCE};
-pub use held_data::{HeldCopy, HeldData, HeldKind, PurgeStatus};
+pub use held_data::{HeldCopy, HeldData, HeldKind, PurgeStatus, SwitchRoom};
 pub use ledger::{LedgerStatus, NotPruning, PruningObstacle};
 pub use message::inert;
 pub use message::without_advice;

@@ -140,6 +140,11 @@ impl SharedDifferences {
         lock(&self.state).holdings.is_split(point.into())
     }
 
+    /// Whether q members have reported some snapshot at this point.
+    pub fn has_quorum_at(&self, point: impl Into<RestartPlace>) -> bool {
+        lock(&self.state).holdings.has_quorum_at(point.into())
+    }
+
     /// Rule 91: the next step at a restart point. A snapshot that it names is fetched until the next
     /// step, or until [`Self::end_choice`].
     pub fn choose(&self, waited: Duration) -> Choice {

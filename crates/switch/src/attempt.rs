@@ -103,6 +103,18 @@ pub enum Hold {
         /// The first such replica.
         replica: u32,
     },
+    /// A disk could fill up during the pause.
+    #[error(
+        "the switch needs about {needed} MB on the disk of replica {replica}, which can spare {spare} MB"
+    )]
+    NoRoom {
+        /// The first such replica.
+        replica: u32,
+        /// The megabytes that all replicas on that disk need.
+        needed: u64,
+        /// The megabytes that can be used before requests are refused.
+        spare: u64,
+    },
     /// The members could not order the pause.
     #[error("a purge needs {needed} ready replicas, and {ready} are ready")]
     NoQuorum {
@@ -138,6 +150,10 @@ impl Hold {
             Self::OwnDeterminism => "switch to a version that changes the data when it starts",
             Self::PublicLedger => "export the data, and start a new service from it",
             Self::PurgeObstacle { .. } => "follow the advice of `byz status` first",
+            Self::NoRoom { .. } => {
+                "free that space or enlarge the volume; if the app's data has shrunk since its last \
+                 snapshot, run `byz snapshot`"
+            }
             Self::StateType => "restore spec.app.state.type, or create a new service",
             Self::NoComparePaths => "name them in spec.rollout.comparePaths (--compare-path)",
             Self::ReadersByReplay => {

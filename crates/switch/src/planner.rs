@@ -2,7 +2,7 @@
 //!
 //! | Step | Is taken when |
 //! |---|---|
-//! | Begin | The [`Terms`] allow the handover, and a quorum would still serve without one backup |
+//! | Begin | The [`Terms`] allow the handover, the disks have room for it, and a quorum would still serve without one backup |
 //! | Try the new version on that backup | Its old version has seen the proposal, and taken a snapshot if one is needed |
 //! | Approve the pause | The trial has passed |
 //! | Start the new version everywhere | The members have paused, and a quorum has the same snapshot if one is needed |
@@ -24,6 +24,8 @@ use crate::terms::Terms;
 /// A sidecar ends its own trial after half of the longest pause, and gives a better reason than a
 /// timeout. It gets at least this much longer to do so.
 const TRIAL_MARGIN: Duration = Duration::from_secs(30);
+
+const MEGABYTE: u64 = 1_000_000;
 
 const UNEQUAL_STATE: &str = "the old version's state differs between replicas";
 
@@ -60,6 +62,7 @@ impl<'a> Planner<'a> {
     /// Why none can begin now.
     pub fn begin(&self, version: &str) -> Result<Attempt, Hold> {
         self.terms.handover()?;
+        self.check_room()?;
         let (stage, trial) = match self.current.membership().n() {
             // The code stays the same, and a replica that is down must not delay an erasure.
             _ if Operation::of_label(version) == Some(Operation::Purge) => {
@@ -175,6 +178,29 @@ impl<'a> Planner<'a> {
             .is_some_and(|it| it.version == attempt.version);
         let is_due = is_paused && attempt.stage == Stage::Pausing && self.is_hopeless(attempt);
         is_due.then(|| self.current.successor(Change::Abort).ok())?
+    }
+
+    /// Rule 46: replicas that share a disk need room together. One faulty replica holds nothing back.
+    fn check_room(&self) -> Result<(), Hold> {
+        let rooms = || {
+            let members = self.members().filter(|_| self.terms.has_files);
+            members.filter_map(|(number, replica)| Some((number, replica.disk, replica.room?)))
+        };
+        let mut short = rooms().filter_map(|(replica, disk, room)| {
+            let sharers =
+                rooms().filter(|other| other.0 == replica || (disk.is_some() && other.1 == disk));
+            let needed = sharers.fold(0, |sum: u64, other| {
+                sum.saturating_add(other.2.needed_bytes)
+            });
+            (needed > room.spare_bytes).then_some(Hold::NoRoom {
+                replica,
+                needed: needed.div_ceil(MEGABYTE),
+                spare: room.spare_bytes / MEGABYTE,
+            })
+        });
+        let first = short.next();
+        let is_widespread = short.count() >= self.current.membership().f();
+        first.filter(|_| is_widespread).map_or(Ok(()), Err)
     }
 
     fn check_purge(&self) -> Result<(), Hold> {
@@ -295,12 +321,14 @@ impl<'a> Planner<'a> {
         first.or((loaded.len() > 1).then_some(differ))
     }
 
-    /// Whether so many members have another snapshot than most, or whose command has failed, that no
+    /// Whether so many members have another snapshot than most, or have failed to give their files, that no
     /// quorum is left. The trial's replica hands over nothing.
     fn is_hopeless(&self, attempt: &Attempt) -> bool {
-        let has_command = Operation::of_label(&attempt.version) == Some(Operation::Exec);
+        // Other failures are tried again, since an abort may cost a replay.
+        let is_final = Operation::of_label(&attempt.version) == Some(Operation::Exec)
+            || (self.terms.has_files && self.current.pauses_at_restart_point());
         let has_failed = |it: &(u32, &Replica)| {
-            has_command
+            is_final
                 && about(it.1, &attempt.from)
                     .and_then(failed_because)
                     .is_some()

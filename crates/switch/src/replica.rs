@@ -1,6 +1,6 @@
 //! What the planner is told about one member.
 
-use byzantine_status::AppVersionStatus;
+use byzantine_status::{AppVersionStatus, SwitchRoom};
 
 /// What is known about one member. The default describes one that does not respond.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -24,4 +24,8 @@ pub struct Replica {
     pub is_remote: bool,
     /// Why its sidecar says that no purge may begin.
     pub purge_obstacle: Option<String>,
+    /// The disk space that a switch of its `Directory` app needs, and that it has.
+    pub room: Option<SwitchRoom>,
+    /// Identifies that disk, if other replicas may share it.
+    pub disk: Option<u64>,
 }

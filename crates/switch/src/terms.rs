@@ -14,6 +14,8 @@ use crate::settings::Settings;
 pub struct Terms {
     handover: Handover,
     may_replay: bool,
+    /// Whether a `Directory` app hands over its files.
+    pub(crate) has_files: bool,
     pub(crate) max_pause: Duration,
     /// Why no consent makes this switch possible.
     obstacle: Option<Hold>,
@@ -33,6 +35,7 @@ impl Terms {
         Self {
             handover,
             may_replay: rollout.replay,
+            has_files: new.kind == StateType::Directory && handover == Handover::Snapshot,
             max_pause: rollout.max_pause.duration().unwrap_or_default(),
             obstacle: None,
             is_dry_run: false,

@@ -9,7 +9,7 @@ use byzantine_proof::{
     SecretKey, ServiceName,
 };
 use byzantine_resource::{Application, ByzantineService, DurationText, Rollout, State, StateType};
-use byzantine_status::{AppVersionStatus, VersionPhase};
+use byzantine_status::{AppVersionStatus, SwitchRoom, VersionPhase};
 use byzantine_switch::{Attempt, Planner, Replica, Settings, Stage, Terms};
 
 const NEW: &str = "new";
@@ -207,6 +207,13 @@ fn attempt(stage: &str, new: &str, has_failed: bool) -> Attempt {
     attempt
 }
 
+const fn room(spare_megabytes: u64) -> SwitchRoom {
+    SwitchRoom {
+        needed_bytes: 30_000_000,
+        spare_bytes: spare_megabytes * 1_000_000,
+    }
+}
+
 fn replica(text: &str, pause: &Configuration) -> Replica {
     let mut replica = Replica::default();
     if text == "-" || text == "remote" {
@@ -230,6 +237,9 @@ fn replica(text: &str, pause: &Configuration) -> Replica {
             "new" => app.label.clone_from(&pause.switch().unwrap().version),
             "other" => word.clone_into(&mut app.label),
             "muted" => replica.purge_obstacle = Some(word.to_owned()),
+            "tight" => replica.room = Some(room(50)),
+            "full" => replica.room = Some(room(10)),
+            "sharing" => replica.disk = Some(1),
             "a" | "b" => app.snapshot = Some(word.to_owned()),
             "Prepared" => app.phase = VersionPhase::Prepared,
             "Paused" => app.phase = VersionPhase::Paused,

@@ -151,6 +151,10 @@ fn begin(
             let why = replicas[replica as usize].purge_obstacle.clone();
             Hold::Operation(Obstacle::Replica(replica, why.unwrap_or_default()))
         }
+        byzantine_switch::Hold::NoRoom { .. } if request.is_some() => {
+            Hold::Operation(Obstacle::Terms(hold))
+        }
+        byzantine_switch::Hold::NoRoom { .. } => Hold::Settings(hold),
         _ => Hold::Busy,
     })?;
     Ok(SwitchStatus {
@@ -318,8 +322,9 @@ fn replicas(situation: &Situation<'_>, new: Option<&str>) -> Vec<Replica> {
                 detail: quoted(&version.detail),
                 ..version.clone()
             });
-        let obstacle = observed.held_data(ordinal).and_then(|it| it.purge_obstacle);
-        replica.purge_obstacle = obstacle.as_deref().map(quoted);
+        let held = observed.held_data(ordinal).unwrap_or_default();
+        replica.purge_obstacle = held.purge_obstacle.as_deref().map(quoted);
+        replica.room = held.switch_room;
         replica.trouble = trouble.map(ToString::to_string);
         // Until its sidecar reports the new label, the pod may be that of the old version.
         let is_new = replica

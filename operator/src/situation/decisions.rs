@@ -137,7 +137,7 @@ pub(crate) struct Switching {
 pub(crate) enum Hold {
     /// The new version could get its state only by a replay, which the spec does not allow.
     Replay,
-    /// The new version's settings cannot follow those of the serving version.
+    /// The new version's settings cannot follow those of the serving version, or the disks lack room.
     Settings(byzantine_switch::Hold),
     /// The new state type would change the sidecar's user, who owns the ledger.
     User,
@@ -175,7 +175,7 @@ pub(crate) enum Unsealed {
 pub(crate) enum Obstacle {
     /// The ticket is not the current one. A new app version in the same spec is held back too.
     Ticket,
-    /// The service's settings rule it out.
+    /// The service's settings rule it out, or the disks lack room.
     Terms(byzantine_switch::Hold),
     /// Some replicas run elsewhere.
     Distributed,

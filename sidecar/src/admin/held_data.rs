@@ -11,8 +11,11 @@ use std::sync::Mutex;
 use byzantine_base::runtime::tasks::lock;
 use byzantine_config::Config;
 use byzantine_consensus::Sequence;
-use byzantine_status::{EXCERPTS_FILE, HeldCopy, HeldData, HeldKind, PurgeStatus, Status};
+use byzantine_status::{
+    EXCERPTS_FILE, HeldCopy, HeldData, HeldKind, PurgeStatus, Status, SwitchRoom,
+};
 use byzantine_store::directory_snapshots::{RECORDS, STORE};
+use byzantine_store::disk_space::Space;
 use byzantine_store::ledger::Ledger;
 use byzantine_store::snapshots::Snapshots;
 use byzantine_store::versions::{self, HANDOVER, SNAPSHOTS};
@@ -88,6 +91,13 @@ impl HeldDataReporter {
         held.has_pruned = first_bodies > erased.unwrap_or_default().next();
         held.purge_obstacle = self.purge_obstacle(snapshots, status).map(str::to_owned);
         held.purge = purge;
+        held.switch_room = directories.map(|store| {
+            let space = Space::of(&self.data);
+            SwitchRoom {
+                needed_bytes: store.newest_summary().map_or(0, |newest| newest.bytes),
+                spare_bytes: space.free.saturating_sub(space.low()),
+            }
+        });
         held
     }
 

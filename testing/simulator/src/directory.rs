@@ -1,8 +1,11 @@
-//! The files of a `Directory` app, and what its sidecars say about them (rules 81 to 86).
+//! The files of a `Directory` app, and what its sidecars say about them (rules 46 and 81 to 86).
 //!
 //! The files stand beside the bank, which still writes the responses: they are the list of the writes
 //! that the app has executed. A replica whose files are not up to date answers *lost*, so a write is
 //! acknowledged only if enough files had it.
+//!
+//! A pause is modelled beside the order, not as two reconfigurations. It begins after the last committed
+//! call, takes two sequences as far as points are concerned, and is aborted before the next call.
 
 mod administrator;
 mod liar;
@@ -16,7 +19,9 @@ use byzantine_consensus::{
     Body, Digest, Execution, Judgement, Request, Sequence, Settled, UnixMillis,
 };
 use byzantine_recovery::directory::{self as machine, Condition};
-use byzantine_recovery::{KeptCopy, LastPoint, PointFinder, PointRequest, RestartSchedule};
+use byzantine_recovery::{
+    KeptCopy, LastPoint, PointFinder, PointRequest, RestartPlace, RestartSchedule,
+};
 
 use crate::app::Operation;
 use crate::check::{DirectoryChecks, is_verdict};
@@ -43,6 +48,13 @@ pub const FALSE_REQUEST: &str = "point requested by a liar";
 pub const FALSE_FILES: &str = "false files passed over";
 pub const LIAR_TRUSTED: &str = "liar trusted";
 pub const FILES_OFFERED: &str = "serving app stopped for its files";
+pub const PAUSE_POINT: &str = "point at a pause";
+pub const RESUMED: &str = "resumed after an abort";
+pub const CRASH_IN_PAUSE: &str = "app ended in a pause";
+pub const PAUSE_REPEATED: &str = "aborted pause repeated";
+
+/// What must occur in runs whose `Directory` app is paused.
+pub const AROUND_PAUSES: [&str; 4] = [PAUSE_POINT, RESUMED, CRASH_IN_PAUSE, PAUSE_REPEATED];
 
 /// What must occur in runs with a `Directory` app.
 pub const AROUND_DIRECTORIES: [&str; 15] = [
@@ -142,6 +154,9 @@ pub struct Service {
     /// Whether the app has been corrected, so that no replay differs.
     is_corrected: bool,
     calls: Vec<Call>,
+    pauses: Vec<RestartPlace>,
+    /// Whether the last one has yet to be aborted.
+    is_paused: bool,
     /// The statements of each request that was ever made. Nobody can forge one.
     requests: Vec<Vec<Statement>>,
     /// The certified sequences that it has read.
@@ -206,6 +221,8 @@ impl Service {
             fickle_per_mille: random.pick(&[50, 200, 600]),
             is_corrected: false,
             calls: Vec::new(),
+            pauses: Vec::new(),
+            is_paused: false,
             requests: Vec::new(),
             settled: 0,
             checks: DirectoryChecks::new(is_crash_safe),
@@ -238,8 +255,10 @@ impl Service {
         for (ordinal, item) in calls {
             if ordinal > self.last_call() {
                 let time = UnixMillis(self.paced(item.place.time));
+                let sequence = Sequence(execution.sequence.0 + 2 * self.pauses.len() as u64);
+                self.is_paused = false;
                 let call = Call {
-                    batch: (execution.sequence, time, all.clone()),
+                    batch: (sequence, time, all.clone()),
                     kind: self.kind(ordinal, &item.request),
                     is_acknowledged: None,
                 };
@@ -247,6 +266,34 @@ impl Service {
             }
         }
         all
+    }
+
+    /// Aborts the pause, or else begins one if there has been a call.
+    pub fn pause_or_abort(&mut self) {
+        self.is_paused = !self.is_paused && !self.calls.is_empty();
+        if let Some(call) = self.calls.last().filter(|_| self.is_paused) {
+            let (sequence, time, _) = call.batch;
+            let abort = self.pauses.last().map(|pause| pause.sequence.next());
+            let sequence = sequence.max(abort.unwrap_or_default()).next();
+            let pause = RestartPlace::new(self.last_call(), sequence, time);
+            self.pauses.push(pause);
+        }
+    }
+
+    pub const fn is_paused(&self) -> bool {
+        self.is_paused
+    }
+
+    fn is_paused_at(&self, place: RestartPlace) -> bool {
+        self.is_paused && self.pauses.last() == Some(&place)
+    }
+
+    /// Shows a finder the pauses, and the sequence of one that directly follows a call.
+    fn show_pauses(&self, finder: &mut PointFinder, call: u64) {
+        if let Some(pause) = self.pauses.iter().find(|pause| pause.ordinal == call) {
+            finder.observe_calls(pause.sequence, pause.time, &(call + 1..call + 1));
+        }
+        *finder = finder.with_pauses(self.pauses.iter().copied());
     }
 
     /// Shows a finder the batch of a call.

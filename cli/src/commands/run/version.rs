@@ -1,6 +1,7 @@
 //! The versions of the app that a run can start: the one that serves, and the one to switch to.
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use byzantine_base::config::Behavior;
@@ -259,12 +260,37 @@ impl Version {
         Ok(files::remove_all(&kept.join(&self.label))?)
     }
 
+    /// About how many more bytes a replica's directories take once a version like this one has its own,
+    /// in place of those that [`Self::forget_others`] deletes.
+    pub(super) fn growth_in_switch(&self, replica: usize) -> u64 {
+        let directory = self.run.replica(replica).0;
+        let own = project::APP_FILES.map(|name| bytes_below(directory.join(name)));
+        (own.iter().sum::<u64>()).saturating_sub(bytes_below(directory.join(VERSIONS)))
+    }
+
     /// Deletes the data that a replica has kept of other versions.
     pub(super) fn forget_others(&self, replica: usize) -> Result<(), CliError> {
         Ok(files::remove_all(
             &self.run.replica(replica).0.join(VERSIONS),
         )?)
     }
+}
+
+/// The disk space of a tree that may be changing. Links are not followed, and what cannot be read is
+/// not counted.
+fn bytes_below(top: PathBuf) -> u64 {
+    let (mut bytes, mut pending) = (0, vec![top]);
+    while let Some(path) = pending.pop() {
+        let Ok(about) = path.symlink_metadata() else {
+            continue;
+        };
+        bytes += about.blocks() * 512;
+        if about.is_dir() {
+            let entries = path.read_dir().into_iter().flatten().flatten();
+            pending.extend(entries.map(|entry| entry.path()));
+        }
+    }
+    bytes
 }
 
 /// Whether the project's edits must be left out, because they were meant to come with a command that

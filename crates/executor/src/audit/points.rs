@@ -4,7 +4,9 @@
 use std::ops::RangeInclusive;
 
 use byzantine_consensus::{Sequence, UnixMillis};
-use byzantine_recovery::{LastPoint, Pause, PointFinder, PointRequest, RestartSchedule};
+use byzantine_recovery::{
+    LastPoint, Pause, PointFinder, PointRequest, RestartPlace, RestartSchedule,
+};
 use byzantine_store::directory_snapshots::RestartPoint;
 
 /// An ordered call, as far as restart points are concerned.
@@ -17,9 +19,10 @@ pub(super) struct Call {
     pub(super) request: Option<PointRequest>,
 }
 
-/// The scheduled and the requested restart points of one app version.
+/// The restart points of one app version.
 pub(super) struct Points {
     finder: PointFinder,
+    pauses: Vec<RestartPlace>,
     /// The points at which the replicas did not restart the app.
     skipped: Vec<RangeInclusive<u64>>,
     /// The latest call. If it follows the next restart point, it must be counted again from that
@@ -31,9 +34,16 @@ impl Points {
     pub(super) fn new(every: u64, at_most: Option<u64>) -> Self {
         Self {
             finder: PointFinder::new(RestartSchedule::new(every, at_most, 0)),
+            pauses: Vec::new(),
             skipped: Vec::new(),
             latest: None,
         }
+    }
+
+    /// Rule 46: adds the pauses of the log.
+    pub(super) fn with_pauses(self, pauses: impl IntoIterator<Item = RestartPlace>) -> Self {
+        let pauses = pauses.into_iter().collect();
+        Self { pauses, ..self }
     }
 
     pub(super) fn skip(&mut self, points: &[RangeInclusive<u64>]) {
@@ -62,12 +72,13 @@ impl Points {
         Some(point)
     }
 
-    /// The point at which the app restarts between the last call and a pause.
+    /// The point at which the app restarts between the last call and a pause that ends its version.
     pub(super) fn before_pause(&mut self, pause: &Pause) -> Option<RestartPoint> {
         let (next, time) = (pause.ordinal + 1, UnixMillis(pause.time));
         self.finder
             .observe_calls(pause.sequence, time, &(next..next));
-        self.restart_before(next)
+        let point = self.restart_before(next);
+        point.filter(|point| point.sequence < pause.sequence)
     }
 
     /// Counts towards the next restart point from `point`.
@@ -78,7 +89,8 @@ impl Points {
     }
 
     fn restart_before(&mut self, call: u64) -> Option<RestartPoint> {
-        let (place, _) = self.finder.point().filter(|(it, _)| it.ordinal < call)?;
+        let finder = self.finder.with_pauses(self.pauses.iter().copied());
+        let (place, _) = finder.point().filter(|(it, _)| it.ordinal < call)?;
         let point = RestartPoint::from(place);
         if self.skipped.iter().any(|run| run.contains(&point.ordinal)) {
             self.count_from(point);
@@ -172,6 +184,34 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn an_aborted_pause_is_repeated_and_the_last_one_is_left_to_the_handover() {
+        let place =
+            |ordinal, sequence| RestartPlace::new(ordinal, Sequence(sequence), UnixMillis(7));
+        let (aborted, last) = (place(2, 3), place(4, 8));
+        let mut points = Points::new(100, None).with_pauses([aborted, last]);
+        let calls = [(1, 1), (2, 2), (3, 6), (4, 7)];
+        let found = calls.map(|(ordinal, sequence)| {
+            let point = points.before(call(ordinal, sequence, None))?;
+            points.count_from(point);
+            Some(point)
+        });
+        assert_eq!(found, [None, None, Some(aborted.into()), None]);
+        let switch = byzantine_proof::Switch {
+            version: "v2".to_owned(),
+            handover: byzantine_proof::Handover::Snapshot,
+            max_pause_ms: 1000,
+        };
+        let (sequence, ordinal, time) = (last.sequence, last.ordinal, last.time.0);
+        let pause = Pause {
+            switch,
+            sequence,
+            ordinal,
+            time,
+        };
+        assert_eq!(points.before_pause(&pause), None);
     }
 
     #[test]

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use byzantine_base::config::{ReplayCheck, StateDirectory};
-use byzantine_base::error::{LedgerError, SidecarError};
+use byzantine_base::error::{LedgerError, SidecarError, SnapshotError};
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_base::telemetry::Telemetry;
 use byzantine_consensus::{Execution, Sequence};
@@ -53,14 +53,14 @@ use crate::readers::Readers;
 const TRIED_POINTS: u64 = 4;
 
 /// How long a replica waits for the other members before its health reports the wait.
-const SILENT_WAIT: Duration = Duration::from_secs(2);
+pub(super) const SILENT_WAIT: Duration = Duration::from_secs(2);
 
 /// How often an app may exit during its start before it counts as failed.
 pub(crate) const MAX_STARTS: usize = 3;
 
 /// How long a replica stays ready while its app starts at a restart point. All replicas pause
 /// together, and a load balancer must keep sending them requests, which wait.
-const READY_WHILE_STARTING: Duration = Duration::from_mins(1);
+pub(super) const READY_WHILE_STARTING: Duration = Duration::from_mins(1);
 
 /// The pause before a failed restore, or a stop whose outcome was not recorded, is tried again.
 pub(super) const RESTORE_PAUSE: Duration = Duration::from_secs(2);
@@ -89,10 +89,10 @@ const DOES_NOT_START: &str = "The app exits at each start on its restored files,
     begin. Next: see its log, and correct it.";
 
 /// The interval at which the members' reports are polled.
-const REPORT_POLL: Duration = Duration::from_millis(5);
+pub(crate) const REPORT_POLL: Duration = Duration::from_millis(5);
 
 /// How long the next call waits for a snapshot with common modification times.
-const TIMES_WAIT: Duration = Duration::from_secs(5);
+pub(crate) const TIMES_WAIT: Duration = Duration::from_secs(5);
 
 const WAITING: &str = "The app's files differ from those of other replicas, which replace them.";
 
@@ -120,6 +120,8 @@ pub(crate) struct Directory {
     pub(super) compare_after: Option<u64>,
     /// The last call and the digest of the last snapshot that this replica took itself.
     pub(super) captured: Option<(u64, Digest)>,
+    /// The pause at which it took that snapshot, until the app has started from it again.
+    pub(super) paused_at: Option<RestartPoint>,
     rebuilds: RebuildBackoff,
     /// How often the app has fallen back to a certified snapshot since its last successful rebuild.
     fallbacks: u32,
@@ -194,6 +196,7 @@ impl Lifecycle {
         };
         tracing::info!(applied, "restored the app's files and started it");
         self.begin_rebuild(instance, applied);
+        self.end_pause_point().await;
         self.replay_across_points(end).await;
         if self.applied().is_some() {
             self.directory.fallbacks = 0;
@@ -267,6 +270,12 @@ impl Lifecycle {
         {
             let (instance, applied) = (instance.clone(), *applied);
             match self.directory.placement.find().await {
+                // The handover passes that one, and leaves the app stopped.
+                Ok(Some((point, PointCause::Pause)))
+                    if self.directory.placement.is_paused_at(point) =>
+                {
+                    return;
+                }
                 Ok(Some(point)) if point.0.ordinal <= applied => {
                     self.pass_point(point, applied).await;
                 }
@@ -428,44 +437,15 @@ impl Lifecycle {
         (point, cause): (RestartPoint, PointCause),
     ) -> Result<Instance, StopFailure> {
         let began = Instant::now();
-        self.directory.note_interval(point.ordinal);
         let occasion = match cause {
-            PointCause::Votes => Occasion::RequestedPoint,
+            PointCause::Votes | PointCause::Pause => Occasion::RequestedPoint,
             _ if self.directory.placement.are_skips_agreed_at(point) => Occasion::AgreedPoint,
             _ => Occasion::RestartPoint,
         };
-        let stop = self.stop_for(occasion, point).await;
-        let directory = &mut *self.directory;
-        let (stopped, mut shutdown) = stop.inspect_err(|_| directory.request_snapshot())?;
-        if directory.store.view().is_bound_to_skip(point.ordinal) {
-            return Err(StopFailure::Unusable);
-        }
-        if shutdown == Shutdown::Clean && directory.has_unclean_origin() {
-            directory
-                .store
-                .warn(Topic::Shutdown, Stops::descent_warning());
-            shutdown = Shutdown::Unclean;
-        }
-        directory.store.withdraw_warning(Topic::ReplacedFiles);
+        let (stopped, shutdown) = self.stop_at_point(occasion, point).await?;
         let stop = began.elapsed();
-        let store = Arc::clone(&directory.store);
-        match run_blocking(move || store.capture_after(point, shutdown)).await {
-            Ok(own) => {
-                if shutdown == Shutdown::Clean {
-                    self.app.serving().note_in_snapshot();
-                }
-                directory.captured = Some((point.ordinal, own.digest()));
-                let differences = self.snapshots.differences();
-                differences.tell(differences::Event::Captured(point.into(), own.digest()));
-                if differences.is_active() && differences.lock().owed() <= point.ordinal {
-                    directory.store.retiming().open(point);
-                }
-                differences.news.send_replace(());
-            }
-            Err(error) => {
-                tracing::warn!(%error, "cannot store a snapshot of the app's files");
-                self.snapshots.note_trouble(&error.to_string());
-            }
+        if self.capture(point, shutdown).await.is_ok() {
+            self.directory.open_choice(point);
         }
         let snapshot = began.elapsed().saturating_sub(stop);
         let instance = self
@@ -479,6 +459,50 @@ impl Lifecycle {
         metrics.restart_point(stop, snapshot, start, awaited);
         tracing::info!(ordinal, ?pause, ?start, awaited, "passed a restart point");
         Ok(instance)
+    }
+
+    /// Stops the app at a restart point, and says how far its files can be trusted.
+    pub(super) async fn stop_at_point(
+        &mut self,
+        occasion: Occasion,
+        point: RestartPoint,
+    ) -> Result<(Stopped, Shutdown), StopFailure> {
+        self.directory.note_interval(point.ordinal);
+        let stop = self.stop_for(occasion, point).await;
+        let directory = &mut *self.directory;
+        let (stopped, mut shutdown) = stop.inspect_err(|_| directory.request_snapshot())?;
+        if directory.store.view().is_bound_to_skip(point.ordinal) {
+            return Err(StopFailure::Unusable);
+        }
+        if shutdown == Shutdown::Clean && directory.has_unclean_origin() {
+            directory
+                .store
+                .warn(Topic::Shutdown, Stops::descent_warning());
+            shutdown = Shutdown::Unclean;
+        }
+        directory.store.withdraw_warning(Topic::ReplacedFiles);
+        Ok((stopped, shutdown))
+    }
+
+    /// Stores the snapshot of the stopped app. The app can start on its files even after an error.
+    pub(super) async fn capture(
+        &mut self,
+        point: RestartPoint,
+        shutdown: Shutdown,
+    ) -> Result<(), SnapshotError> {
+        let store = Arc::clone(&self.directory.store);
+        let captured = run_blocking(move || store.capture_after(point, shutdown)).await;
+        let own = captured.inspect_err(|error| {
+            tracing::warn!(%error, "cannot store a snapshot of the app's files");
+            self.snapshots.note_trouble(&error.to_string());
+        })?;
+        if shutdown == Shutdown::Clean {
+            self.app.serving().note_in_snapshot();
+        }
+        self.directory.captured = Some((point.ordinal, own.digest()));
+        let captured = differences::Event::Captured(point.into(), own.digest());
+        self.snapshots.differences().tell(captured);
+        Ok(())
     }
 
     /// Lets the app shut down for a handover. `None` if its files must not be used.
@@ -660,6 +684,7 @@ impl Directory {
         let command_files = CommandFiles::beside(&settings.control);
         command_files.remove();
         let order = (Arc::clone(&parts.history), parts.port.chain.clone());
+        let provided = parts.config.app.determinism.as_ref();
         Ok(Self {
             supervisor,
             command_files,
@@ -669,7 +694,7 @@ impl Directory {
             report: Arc::clone(&parts.snapshots),
             telemetry: Arc::clone(&parts.telemetry),
             placement: Placement::new(
-                settings,
+                (settings, provided.map_or(0, |inputs| inputs.start)),
                 order,
                 Arc::clone(store),
                 parts.port.due_point.clone(),
@@ -679,6 +704,7 @@ impl Directory {
             is_replay_strict,
             compare_after: None,
             captured: None,
+            paused_at: None,
             rebuilds: RebuildBackoff::default(),
             fallbacks: 0,
             wants_snapshot: false,
@@ -810,6 +836,16 @@ impl Directory {
         }
     }
 
+    /// Rule 91: lets the state transfer compare the snapshot that was just taken at `point`, and settle
+    /// its times.
+    fn open_choice(&self, point: RestartPoint) {
+        let differences = self.report.differences();
+        if differences.is_active() && differences.lock().owed() <= point.ordinal {
+            self.store.retiming().open(point);
+        }
+        differences.news.send_replace(());
+    }
+
     /// Returns true if the app continues from its own snapshot at `point`. Otherwise another
     /// snapshot is now the newest, and the app must be rebuilt from it.
     pub(super) async fn keeps_files(&self, point: RestartPoint, health: &Health) -> bool {
@@ -864,11 +900,19 @@ impl Directory {
 
     /// Records that the app's files were restored from the newest snapshot, which is at `point`, or
     /// from the base.
-    pub(super) fn note_restored(&self, point: Option<RestartPoint>) {
+    pub(super) fn note_restored(&mut self, point: Option<RestartPoint>) {
         let restored = self
             .store
             .newest_summary()
             .filter(|it| Some(it.point) == point);
+        let own = restored
+            .as_ref()
+            .map(|own| (own.point.ordinal, own.digest()));
+        self.paused_at = self.paused_at.filter(|_| own == self.captured);
+        if let Some(point) = self.paused_at {
+            // No state was given up, so all that is known about the app's responses still holds.
+            return self.open_choice(point);
+        }
         // A sidecar that was killed while it chose between two snapshots may have left both.
         if let Some(it) = restored
             .as_ref()

@@ -15,7 +15,7 @@ use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::{Chain, Digest};
 use byzantine_recovery::directory::Event;
 use byzantine_recovery::{
-    LastPoint, PointCause, PointFinder, PointRequest, RestartPlace, RestartSchedule,
+    LastPoint, Pause, PointCause, PointFinder, PointRequest, RestartPlace, RestartSchedule,
 };
 use byzantine_store::directory_snapshots::{DirectorySnapshots, RestartPoint};
 use byzantine_store::ledger::{History, call_range};
@@ -40,6 +40,8 @@ pub(super) struct Placement {
     chain: watch::Receiver<Chain>,
     store: Arc<DirectorySnapshots>,
     quiet_time: Duration,
+    /// The agreed time of the app's first start.
+    first_start: u64,
     due: watch::Sender<Option<DuePoint>>,
 }
 
@@ -47,7 +49,7 @@ impl Placement {
     /// Creates the placement, which publishes on `due` when the primary should propose an empty
     /// batch.
     pub(super) fn new(
-        config: &StateDirectory,
+        (config, first_start): (&StateDirectory, u64),
         (history, chain): (Arc<dyn History>, watch::Receiver<Chain>),
         store: Arc<DirectorySnapshots>,
         due: watch::Sender<Option<DuePoint>>,
@@ -59,12 +61,22 @@ impl Placement {
             chain,
             store,
             quiet_time: config.quiet_time,
+            first_start,
             due,
         }
     }
 
-    pub(super) const fn finder(&self) -> &PointFinder {
-        &self.finder
+    /// The finder with the pauses that are known now. The chain has each before any later call.
+    pub(super) fn finder(&self) -> PointFinder {
+        let chain = self.chain.borrow();
+        self.finder
+            .with_pauses(Pause::places(&chain, self.first_start))
+    }
+
+    /// Whether `point` is that of a pause which has not ended.
+    pub(super) fn is_paused_at(&self, point: RestartPoint) -> bool {
+        let chain = self.chain.borrow();
+        chain.current().switch().is_some() && chain.start() == point.sequence.0
     }
 
     pub(super) const fn schedule(&self) -> &RestartSchedule {
@@ -125,22 +137,22 @@ impl Placement {
         let (schedule, certified) = (self.schedule(), self.history.last_certified());
         let is_known = schedule.needed_sequence().is_none_or(|it| it <= certified);
         let is_idle_point = !schedule.is_exact() && schedule.last_call() <= applied && is_known;
-        is_idle_point || !self.finder.is_clear_through(applied)
+        is_idle_point || !self.finder().is_clear_through(applied)
     }
 
-    /// Rules 66 and 82: the next point, if the history has reached it.
+    /// Rules 46, 66 and 82: the next point, if the history has reached it.
     pub(super) async fn find(&mut self) -> Result<Option<(RestartPoint, PointCause)>, LedgerError> {
-        if self.finder.point().is_none() {
-            let (history, mut finder) = (Arc::clone(&self.history), self.finder);
+        if self.finder().point().is_none() {
+            let (history, mut finder) = (Arc::clone(&self.history), self.finder());
             let chain = self.chain.clone();
             let read = move || {
                 read_requests(&*history, &chain, &mut finder)?;
                 read_on(&*history, finder)
             };
             self.finder = run_blocking(read).await?;
-            self.post();
         }
-        Ok(self.finder.point().map(|(at, cause)| (at.into(), cause)))
+        self.post();
+        Ok(self.finder().point().map(|(at, cause)| (at.into(), cause)))
     }
 
     /// Whether a call after `call` has been ordered. Returns false if the history cannot be read.
@@ -183,7 +195,8 @@ impl Placement {
     }
 
     fn post(&self) {
-        let ordered = Event::Ordered(self.finder.last_point(), self.finder.last_app_call());
+        let finder = self.finder();
+        let ordered = Event::Ordered(finder.last_point(), finder.last_app_call());
         self.store.point_state().tell(ordered);
     }
 }

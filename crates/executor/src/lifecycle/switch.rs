@@ -1,5 +1,9 @@
 //! Stops the old version of the app for a switch, and starts the new version from the old one's state.
 //!
+//! The pause is a restart point of a `Directory` app, which is passed in two halves. The app stops, and
+//! its snapshot is stored, when the pause begins. If the switch is aborted, the app starts from that
+//! snapshot, and only then do the members compare their files.
+//!
 //! A new version of a `Directory` app starts twice: first to migrate the old version's files, and then
 //! from a snapshot of the result.
 
@@ -10,12 +14,14 @@ use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_config::{Command, CommandResult};
 use byzantine_consensus::Sequence;
 use byzantine_proof::Digest;
+use byzantine_recovery::PointCause;
 use byzantine_recovery::replay::Event;
 use byzantine_store::directory_snapshots::{DirectorySnapshots, RestartPoint, Summary};
 use byzantine_store::snapshots::{Floor, Snapshots};
+use tokio::time::Instant;
 
 use super::Lifecycle;
-use super::directory::MAX_STARTS;
+use super::directory::{MAX_STARTS, READY_WHILE_STARTING, REPORT_POLL, SILENT_WAIT, StopFailure};
 use super::kept_files::Purpose;
 use super::stops::Occasion;
 use crate::app::instance::Instance;
@@ -86,6 +92,78 @@ impl Lifecycle {
         true
     }
 
+    /// Rule 46: stops a `Directory` app at the pause, and leaves the files to hand over in its
+    /// directories. `None` if this must be tried again, because the app is not ready or has failed to stop.
+    pub(crate) async fn stop_at_pause(
+        &mut self,
+        pause: RestartPoint,
+    ) -> Option<Result<(), String>> {
+        let Some(directory) = self.directory.get() else {
+            return Some(Ok(()));
+        };
+        if directory.started_in == Some(pause.sequence) {
+            return self.return_to(pause).await;
+        }
+        let finder = directory.placement.finder();
+        if finder.point() == Some((pause.into(), PointCause::Pause)) {
+            return self.begin_pause_point(pause).await;
+        }
+        // Without a point here, the last one follows the same call, or the behavior version is an
+        // earlier one, whose abort is followed by a replay.
+        (!finder.has_pause() && self.stop_app(pause).await).then_some(Ok(()))
+    }
+
+    async fn begin_pause_point(&mut self, point: RestartPoint) -> Option<Result<(), String>> {
+        self.forget_state();
+        let stop = self.stop_at_point(Occasion::Handover, point).await;
+        if !matches!(stop, Err(StopFailure::Crashed)) {
+            self.replayer.observe(Event::Stopped);
+        }
+        let (stopped, shutdown) = stop.ok()?;
+        if let Err(error) = self.capture(point, shutdown).await {
+            // Only the app's own files have every write, so it goes on with them.
+            if let Ok(instance) = self.start(stopped, Some(point), READY_WHILE_STARTING).await {
+                self.phase.run(instance, point.ordinal);
+            }
+            return Some(Err(format!("The old version gave no snapshot: {error}.")));
+        }
+        self.directory.paused_at = Some(point);
+        // This copies nothing unless the snapshot shares a corrupt chunk with an earlier one.
+        self.keep_files(Purpose::Handover).await;
+        Some(Ok(()))
+    }
+
+    /// Undoes what an app has written that was started again during the pause, as after a crash.
+    async fn return_to(&mut self, pause: RestartPoint) -> Option<Result<(), String>> {
+        if self.directory.store.newest() != Some(pause) {
+            let trouble =
+                "The old version gave no snapshot. Check this replica's disk and its log.";
+            return Some(Err(trouble.to_owned()));
+        }
+        drop(self.kill().await);
+        self.replayer.observe(Event::Stopped);
+        (self.restore_files(self.due).await == Some(pause)).then_some(Ok(()))
+    }
+
+    /// Rule 91: if the app has just started from the snapshot that this process took at a pause,
+    /// decides with which files it continues.
+    pub(super) async fn end_pause_point(&mut self) {
+        let Some(point) = self.directory.paused_at.take() else {
+            return;
+        };
+        // Files that give way are kept only if they are recorded as those of a serving app.
+        self.note_if_serving();
+        // The abort begins a configuration, whose links are new and have carried no report yet.
+        let (differences, began) = (self.snapshots.differences(), Instant::now());
+        while !differences.has_quorum_at(point) && began.elapsed() < SILENT_WAIT {
+            tokio::time::sleep(REPORT_POLL).await;
+        }
+        if !self.directory.keeps_files(point, &self.health).await {
+            self.replayer.observe(Event::Stopped);
+            self.forget_state();
+        }
+    }
+
     /// Rule 75: puts the first restart point after `call`, for an app that was converted from `Memory`.
     /// The earlier calls ran in a single process, so every replay must run them in one too.
     pub(crate) fn convert_after(&mut self, call: u64) {
@@ -94,7 +172,7 @@ impl Lifecycle {
         }
     }
 
-    /// A point for a handover, which the log does not have.
+    /// The point of a handover.
     pub(crate) fn point(&mut self, sequence: Sequence, ordinal: u64, time: u64) -> RestartPoint {
         let time = self.app.inputs().not_before_first_start(time);
         RestartPoint {

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use byzantine_base::config::StateKind;
 use byzantine_base::runtime::tasks::run_blocking;
+use byzantine_behavior::Feature;
 use byzantine_config::Operation;
 use byzantine_proof::{Digest, Handover, Switch};
 use byzantine_store::directory_snapshots::RestartPoint;
@@ -15,6 +16,7 @@ use tokio::time::Instant;
 use super::command::Ordered;
 use crate::Executor;
 use crate::app::instance::Instance;
+use crate::lifecycle::directory::{REPORT_POLL, TIMES_WAIT};
 use crate::snapshots::take_snapshot;
 use crate::switch_role::{Pause, Reached, Role};
 
@@ -91,7 +93,11 @@ impl Executor {
                 return Some(Err(why));
             }
         }
-        Some(self.give(&instance, switch, point).await)
+        let given = self.give(&instance, switch, point).await;
+        Some(given.map(|digest| Reached {
+            sequence,
+            snapshot: Some(digest),
+        }))
     }
 
     /// Rule 46: takes the snapshot of the state at the pause.
@@ -107,13 +113,25 @@ impl Executor {
         if pause.switch.handover != Handover::Snapshot {
             return Some(Ok(reached(None)));
         }
-        if let Some(taken) = self
-            .handover()
-            .ok()
-            .and_then(|it| it.digest_at(pause.sequence))
-        {
-            return Some(Ok(reached(Some(taken))));
-        }
+        let store = self.handover().ok();
+        let taken = match store.and_then(|store| store.digest_at(pause.sequence)) {
+            Some(taken) => Ok(taken),
+            None => self.give_at_pause(role, pause, command).await?,
+        };
+        Some(match taken {
+            Ok(own) => Ok(reached(Some(
+                self.settle_times(role, pause).await.unwrap_or(own),
+            ))),
+            Err(why) => Err(why),
+        })
+    }
+
+    async fn give_at_pause(
+        &mut self,
+        role: &Role,
+        pause: &Pause,
+        command: Ordered,
+    ) -> Option<Result<Digest, String>> {
         let is_behind =
             self.switching.ledger.sequence() < pause.sequence || !self.port.executions.is_empty();
         if is_behind || matches!(command, Ordered::Awaited) {
@@ -126,10 +144,8 @@ impl Executor {
         let point = self
             .lifecycle
             .point(pause.sequence, pause.ordinal, pause.time);
-        // The pause is not a restart point in the log, so the old version can continue only after a
-        // rebuild.
-        if !self.lifecycle.stop_app(point).await {
-            return None;
+        if let Err(why) = self.lifecycle.stop_at_pause(point).await? {
+            return Some(Err(why));
         }
         if let Ordered::Command(command) = command
             && let Err(why) = self.apply(&command, &pause.switch, (role, point)).await
@@ -139,22 +155,47 @@ impl Executor {
         Some(self.give(&instance, &pause.switch, point).await)
     }
 
+    /// Waits until the handover of a `Directory` app is certified, or has got the members' common
+    /// modification times, and returns its digest. An orchestrator would abort the pause if it saw
+    /// digests before that. `None` if times are not settled for this app.
+    async fn settle_times(&self, role: &Role, pause: &Pause) -> Option<Digest> {
+        let (handover, roles) = (self.handover().ok()?, &self.switching.roles);
+        let store = handover.directories()?;
+        let point = store.summary_at(pause.sequence)?.point;
+        if !roles.chain().current().http().has(Feature::QuorumResponses) {
+            return None;
+        }
+        store.retiming().open(point);
+        handover.differences().news.send_replace(());
+        let mut deadline = Instant::now() + Duration::from_millis(pause.switch.max_pause_ms / 2);
+        while store.certified_ordinal().is_none()
+            && store.retiming().open_at().is_some()
+            && Instant::now() < deadline
+            && roles.current() == *role
+        {
+            if handover.differences().is_split(point) {
+                deadline = deadline.min(Instant::now() + TIMES_WAIT);
+            }
+            tokio::time::sleep(REPORT_POLL).await;
+        }
+        store.retiming().end();
+        let settled = store.summary_at(pause.sequence)?.digest();
+        store.continue_from(point, settled);
+        Some(settled)
+    }
+
     async fn give(
         &self,
         instance: &Instance,
         switch: &Switch,
         point: RestartPoint,
-    ) -> Result<Reached, String> {
+    ) -> Result<Digest, String> {
         // Rule 95: in a pod, the base is adopted data, which the version after a purge does not
         // get. The snapshot must then contain all files.
         let is_in_pod = self.switching.config.enrolment.is_some();
         let is_whole = is_in_pod && Operation::of_label(&switch.version) == Some(Operation::Purge);
         let taken = self.snapshot(instance, point, is_whole).await;
-        let digest = taken.map_err(|why| format!("The old version gave no snapshot: {why}."))?;
-        Ok(Reached {
-            sequence: point.sequence,
-            snapshot: Some(digest),
-        })
+        taken.map_err(|why| format!("The old version gave no snapshot: {why}."))
     }
 
     async fn snapshot(

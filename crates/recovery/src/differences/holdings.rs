@@ -86,9 +86,14 @@ impl Holdings {
 
     /// Whether q members have a snapshot at this place, and none of those is certified.
     pub fn is_split(&self, place: RestartPlace) -> bool {
+        self.has_quorum_at(place) && self.certified_at(place).is_none()
+    }
+
+    /// Whether q members have some snapshot at this place.
+    pub fn has_quorum_at(&self, place: RestartPlace) -> bool {
         let there = self.all.iter().filter(|it| it.place == place);
         let members: BTreeSet<u8> = there.map(|it| it.replica).collect();
-        members.len() >= self.quorum && self.certified_at(place).is_none()
+        members.len() >= self.quorum.max(1)
     }
 
     pub(super) fn certified_at(&self, place: RestartPlace) -> Option<Digest> {

@@ -5,7 +5,7 @@ use std::ops::Range;
 use byzantine_consensus::{Sequence, UnixMillis};
 use byzantine_proof::Digest;
 use byzantine_recovery::{
-    LastPoint, PointCause, PointFinder, PointRequest, PointVote, REPAIR_INTERVAL_MS,
+    LastPoint, PointCause, PointFinder, PointRequest, PointVote, REPAIR_INTERVAL_MS, RestartPlace,
     RestartSchedule,
 };
 
@@ -19,26 +19,33 @@ const STEP: u64 = REPAIR_INTERVAL_MS / 3;
 
 const VOTES: PointCause = PointCause::Votes;
 const SCHEDULE: PointCause = PointCause::Schedule;
+const PAUSE: PointCause = PointCause::Pause;
 
 /// Sequences with `|` between them, and a letter for each call. It is for the app (`.`), a `v`ote,
 /// an `a`doption, or has f+1 votes: `d`emands or `r`epairs for the call before it, `o`ld demands for
-/// the first call, or demands for a `f`uture one.
+/// the first call, or demands for a `f`uture one. A sequence that is only `P` begins a pause.
 struct Log {
     calls: Vec<char>,
     batches: Vec<Batch>,
+    pauses: Vec<RestartPlace>,
 }
 
 impl Log {
     fn new(text: &str) -> Self {
-        let mut next = 1;
+        let (mut next, mut pauses) = (1, Vec::new());
         let batch = |(sequence, calls): (u64, &str)| {
-            let first = next;
-            next += calls.len() as u64;
-            (Sequence(sequence), UnixMillis(sequence * STEP), first..next)
+            let (first, time) = (next, UnixMillis(sequence * STEP));
+            if calls == "P" {
+                pauses.push(RestartPlace::new(first - 1, Sequence(sequence), time));
+            } else {
+                next += calls.len() as u64;
+            }
+            (Sequence(sequence), time, first..next)
         };
         Self {
-            calls: text.chars().filter(|it| *it != '|').collect(),
+            calls: text.chars().filter(|it| !"|P".contains(*it)).collect(),
             batches: (1..).zip(text.split('|')).map(batch).collect(),
+            pauses,
         }
     }
 
@@ -64,7 +71,7 @@ impl Log {
         let (mut points, mut shown) = (Vec::new(), batches.iter());
         while let Some(batch) = shown.next() {
             finder.observe(batch.clone(), |it| self.request(it));
-            if let Some((place, cause)) = finder.point() {
+            if let Some((place, cause)) = finder.with_pauses(self.pauses.clone()).point() {
                 points.push((place.ordinal, place.sequence.0, place.time.0 / STEP, cause));
                 finder.count_from(LastPoint::new(place.ordinal, place.time.0));
                 shown = batches.iter();
@@ -109,6 +116,36 @@ fn votes_need_a_call_for_the_app_since_the_last_point_and_an_adoption_does_not()
         points(finder(100, 100), "a|a"),
         [(1, 1, 1, adoption()), (2, 2, 2, adoption())]
     );
+}
+
+#[test]
+fn a_pause_is_a_point_unless_no_call_has_followed_the_last() {
+    let found = |text| points(finder(100, 100), text);
+    assert_eq!(found("..|P||.|P"), [(2, 2, 2, PAUSE), (3, 5, 5, PAUSE)]);
+    assert_eq!(found("P||..|P||P||."), [(2, 4, 4, PAUSE)]);
+    assert_eq!(found(".d|P||."), [(2, 1, 1, VOTES)]);
+    assert_eq!(found(".|P||.d"), [(1, 2, 2, PAUSE), (3, 4, 4, VOTES)]);
+}
+
+#[test]
+fn a_pause_replaces_a_forced_point_and_follows_an_idle_one() {
+    assert_eq!(points(finder(3, 3), "...|P||."), [(3, 2, 2, PAUSE)]);
+    assert_eq!(points(finder(3, 9), "...|P||."), [(3, 1, 1, SCHEDULE)]);
+    assert_eq!(
+        points(finder(3, 3), "....|P||...|."),
+        [(3, 0, 1, SCHEDULE), (4, 2, 2, PAUSE), (7, 4, 5, SCHEDULE)]
+    );
+}
+
+#[test]
+fn no_call_passes_a_pause_and_a_conversion_ignores_earlier_ones() {
+    let (log, mut finder) = (Log::new("..|P||.."), finder(100, 100));
+    (1..=4).for_each(|sequence| log.show(&mut finder, sequence));
+    let paused = finder.with_pauses(log.pauses.clone());
+    assert_eq!(paused.last_call(), 2);
+    assert!(paused.is_clear_through(1) && !paused.is_clear_through(2));
+    finder.begin_after(3);
+    assert!(!finder.with_pauses(log.pauses).has_pause());
 }
 
 #[test]

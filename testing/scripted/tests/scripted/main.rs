@@ -17,6 +17,7 @@ mod kept_app;
 mod lifecycle;
 mod nondeterminism;
 mod orderly_stops;
+mod pauses;
 mod quirks;
 mod random;
 mod records;

@@ -1,4 +1,4 @@
-//! Rules 81 to 85: all correct members restart a `Directory` app at the same few points, and use no
+//! Rules 46 and 81 to 85: all correct members restart a `Directory` app at the same few points, and use no
 //! files that are forged or lack an acknowledged write, unless the administrator has accepted that.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,7 +8,7 @@ use byzantine_consensus::Digest;
 use byzantine_recovery::{LastPoint, PointCause, RestartPlace};
 
 use super::Violation;
-use crate::directory::{DEMANDED_POINT, FILES_ADOPTED, Files, REPAIR_POINT};
+use crate::directory::{DEMANDED_POINT, FILES_ADOPTED, Files, PAUSE_POINT, REPAIR_POINT};
 
 /// The stated interval between a point and one for a repair, in milliseconds.
 const INTERVAL: u64 = 120_000;
@@ -90,8 +90,16 @@ impl DirectoryChecks {
                 });
                 Some(REPAIR_POINT)
             }
+            PointCause::Pause => Some(PAUSE_POINT),
             PointCause::Schedule => None,
         }
+    }
+
+    /// An app that has stopped at a pause starts from a snapshot with the calls up to `start`.
+    pub fn resumes(&mut self, pause: RestartPlace, start: u64) {
+        self.require(start >= pause.ordinal, "pauses", || {
+            format!("the calls after {start} are replayed after the pause {pause:?}")
+        });
     }
 
     /// What was broken so far.

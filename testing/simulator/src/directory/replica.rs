@@ -14,8 +14,9 @@ use byzantine_recovery::{
 };
 
 use super::{
-    Captured, DIFFERS, FILES_FETCHED, FILES_OFFERED, FILES_PINNED, Files, Instruction, Kept, Kind,
-    Offer, REFUSED, REPAIRED, Report, Service, Statement, TRUSTED_SNAPSHOT,
+    CRASH_IN_PAUSE, Captured, DIFFERS, FILES_FETCHED, FILES_OFFERED, FILES_PINNED, Files,
+    Instruction, Kept, Kind, Offer, PAUSE_REPEATED, REFUSED, REPAIRED, RESUMED, Report, Service,
+    Statement, TRUSTED_SNAPSHOT,
 };
 use crate::world::replica_id;
 
@@ -26,6 +27,8 @@ enum App {
     Differs(u64),
     /// It has reached an adoption without the files.
     Lacks(Offer),
+    /// It has stopped at this pause, and another version may have replaced its files.
+    Paused(RestartPlace),
 }
 
 #[derive(Debug)]
@@ -109,8 +112,21 @@ impl Replica {
 
     /// The app ends, and is rebuilt. Unless it `is_saved`, its files lose their last write.
     pub fn restart(&mut self, service: &mut Service, is_saved: bool) {
+        self.restore(service, is_saved);
+        self.replayed = self.replayed.max(self.known);
+        self.advance(service);
+    }
+
+    /// Starts the app from the newest snapshot.
+    fn restore(&mut self, service: &mut Service, is_saved: bool) {
         self.keep_files(service, is_saved);
         let newest = self.snapshots.first();
+        if let App::Paused(pause) = self.app {
+            let start = newest.map_or(0, |snapshot| snapshot.point.ordinal());
+            service.checks.resumes(pause, start);
+            let is_early = service.is_paused_at(pause);
+            (service.events).push(if is_early { CRASH_IN_PAUSE } else { RESUMED });
+        }
         let files = newest.map(|it| Rc::clone(&it.content.files));
         let files = files.unwrap_or_default();
         self.last_point = newest.map_or_else(LastPoint::default, |it| it.point);
@@ -122,8 +138,6 @@ impl Replica {
         self.finder = PointFinder::new(service.schedule);
         self.finder.count_from(self.last_point);
         self.replayed = self.kept.as_ref().map_or(0, |it| it.finished);
-        self.replayed = self.replayed.max(self.known);
-        self.advance(service);
     }
 
     /// The process ends. The next one begins with a ledger that has so many calls.
@@ -290,7 +304,11 @@ impl Replica {
     fn advance(&mut self, service: &mut Service) -> Vec<u64> {
         let mut executed = Vec::new();
         loop {
+            if matches!(self.app, App::Paused(pause) if !service.is_paused_at(pause)) {
+                self.restore(service, true);
+            }
             self.check_files(service);
+            service.show_pauses(&mut self.finder, self.passed);
             let next = Some(self.passed + 1).filter(|it| *it <= self.known);
             if let Some(next) = next {
                 service.show(&mut self.finder, next);
@@ -364,6 +382,12 @@ impl Replica {
             self.adopt(service, Offer { point, digest });
         } else if let App::Runs(files) = &self.app {
             self.store(service, point, files.clone().capture(), false);
+            if service.is_paused_at(place) {
+                self.keep_files(service, true);
+                self.app = App::Paused(place);
+            } else if cause == PointCause::Pause && place.ordinal < self.replayed {
+                service.events.push(PAUSE_REPEATED);
+            }
         }
     }
 
@@ -418,7 +442,7 @@ impl Replica {
     /// Fetches the adopted files, or a snapshot beyond the call that it cannot pass.
     fn repair(&mut self, service: &mut Service) {
         let needed = match self.app {
-            App::Runs(_) => return,
+            App::Runs(_) | App::Paused(_) => return,
             App::Differs(call) => call,
             App::Lacks(adopted) => match self.fetch(adopted.digest) {
                 Some(content) => {

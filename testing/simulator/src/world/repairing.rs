@@ -2,6 +2,7 @@
 
 use std::rc::Rc;
 
+use byzantine_behavior::Feature;
 use byzantine_consensus::{Event, Execution, Judgement, Outcome};
 
 use super::World;
@@ -10,9 +11,14 @@ use crate::directory::{Administrator, Liar, Replica, Report, Service, Standing, 
 use crate::fault::Fault;
 use crate::node::{Node, wall_clock};
 use crate::plan::{MILLISECOND, Plan};
+use crate::random::Random;
 
 /// How often some apps are restarted in a run at most, apart from the crashes of their machines.
 const MOST_RESTARTS: usize = 3;
+
+/// How often the service is paused in a run at most, and how many runs in a thousand have pauses.
+const MOST_PAUSES: usize = 4;
+const PAUSED_PER_MILLE: u32 = 500;
 
 /// How long a member waits for its request for a point before it makes another.
 const RETRY: u64 = 600 * MILLISECOND;
@@ -28,13 +34,21 @@ pub(super) struct Repairing {
     liar: Liar,
     administrator: Administrator,
     restarts_left: usize,
+    pauses_left: usize,
+    /// A stream of its own, so that a run without pauses does not depend on them.
+    pause_random: Random,
 }
 
 impl Repairing {
     pub(super) fn of(plan: &Plan) -> Option<Box<Self>> {
         plan.faults.has(Fault::Directory).then(|| {
             let (mut service, members) = (Service::new(plan), plan.options.members);
+            let mut pause_random = Random::new(plan.options.seed, "pauses");
+            let has_pauses =
+                Feature::PausePoints.is_in(plan.behavior) && pause_random.chance(PAUSED_PER_MILLE);
             Box::new(Self {
+                pauses_left: if has_pauses { MOST_PAUSES } else { 0 },
+                pause_random,
                 replicas: (0..members)
                     .map(|it| Replica::new(&mut service, it))
                     .collect(),
@@ -83,6 +97,7 @@ impl World {
             return Ok(());
         };
         state.service.note_log(self.log.borrow().sequences());
+        self.pause_or_abort(&mut state);
         self.restart_apps(&mut state);
         let members = 0..state.replicas.len();
         let all = members
@@ -139,6 +154,22 @@ impl World {
 
     fn has_files(&self, slot: usize) -> bool {
         slot < self.plan.options.members && !self.is_liar(slot)
+    }
+
+    /// Rule 46: now and then during the chaos the service pauses, and soon the pause is aborted.
+    fn pause_or_abort(&self, state: &mut Repairing) {
+        let (is_paused, is_healed) = (state.service.is_paused(), self.healed_at.is_some());
+        let is_due = if is_paused {
+            is_healed || state.pause_random.chance(200)
+        } else {
+            !is_healed && state.pauses_left > 0 && state.pause_random.chance(150)
+        };
+        if is_due {
+            state.service.pause_or_abort();
+            let is_paused = state.service.is_paused();
+            state.pauses_left -= usize::from(is_paused);
+            (self.trace).line(self.now, || format!("-- paused: {is_paused}"));
+        }
     }
 
     /// Now and then during the chaos, one app, f+1, all but one, or all are restarted.

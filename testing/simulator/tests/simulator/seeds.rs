@@ -7,7 +7,7 @@ use std::path::Path;
 use byzantine_behavior::LATEST;
 use byzantine_simulator::AttackKind;
 use byzantine_simulator::check::AROUND_EXPIRY;
-use byzantine_simulator::directory::AROUND_DIRECTORIES;
+use byzantine_simulator::directory::{AROUND_DIRECTORIES, AROUND_PAUSES};
 use byzantine_simulator::fault::Faults;
 use byzantine_simulator::pages::{
     CERTIFIED_FILES, MUTED, OPPOSED, State, TURN, UNMUTED, VOUCHED_FILES,
@@ -121,6 +121,23 @@ fn liars_gain_no_restarts_and_no_false_files_on_any_path_of_a_repair() {
     }
     let missing = AROUND_DIRECTORIES.iter().filter(|it| !seen.contains(*it));
     assert_eq!(missing.collect::<Vec<_>>(), Vec::<&&str>::new());
+}
+
+#[test]
+fn an_aborted_pause_loses_no_write_beside_a_liar() {
+    let mut unseen = AROUND_PAUSES.to_vec();
+    for seed in 0..40 {
+        let options = Options {
+            attack: Some(AttackKind::FalseFiles),
+            requests: 12,
+            chaos: Some(2000),
+            ..current(seed, 4)
+        };
+        let report = run(&options, false);
+        assert_eq!(report.violation, None, "{}", options.arguments());
+        unseen.retain(|event| !report.counts.contains_key(event));
+    }
+    assert_eq!(unseen, Vec::<&str>::new());
 }
 
 #[test]

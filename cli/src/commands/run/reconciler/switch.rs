@@ -1,11 +1,13 @@
 //! Carries out the stages of an app switch that [`Planner`] decides on.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::time::{Duration, Instant};
 
 use byzantine_config::Operation;
 use byzantine_proof::{Configuration, Handover, Switch};
 use byzantine_status::Status;
 use byzantine_switch::{Attempt, Hold, Planner, Replica, Stage, Terms};
+use tokio::task::block_in_place;
 
 use super::Reconciler;
 use crate::commands::run::readiness::serves;
@@ -69,7 +71,9 @@ impl Reconciler {
             self.serving = loaded;
         }
         let concluded = self.conclude().await.and_then(|()| {
-            let mut tried = (0..self.size()).filter(|_| self.is_dry_run());
+            // After a failure in the middle of the pause, the new version may still win.
+            let is_refused = self.current.switch().is_none() && self.current.app() != next.label;
+            let mut tried = (0..self.size()).filter(|_| is_refused);
             tried.try_for_each(|replica| next.forget(replica))
         });
         if let Err(error) = concluded {
@@ -202,12 +206,13 @@ impl Reconciler {
             self.console.announce(REPLAY_WARNING).await;
         }
         let mut attempt = loop {
-            let replicas = self.replicas().await;
+            let mut replicas = self.replicas().await;
+            block_in_place(|| self.add_directories(&mut replicas));
             let planner = self.planner(switching, &replicas);
             match planner.begin(&next.label) {
                 _ if self.is_cancelled() => return Err(Refusal(CANCELLED.to_owned())),
                 Ok(attempt) => break attempt,
-                Err(hold @ Hold::PurgeObstacle { .. }) => {
+                Err(hold @ (Hold::PurgeObstacle { .. } | Hold::NoRoom { .. })) => {
                     return Err(Refusal(format!("{hold}\n  next: {}", hold.next_step())));
                 }
                 Err(hold) if switching.started.elapsed() > SPARE_TIMEOUT => {
@@ -321,6 +326,18 @@ impl Reconciler {
             .collect()
     }
 
+    /// Here each version of the app has directories of its own, on the disk of the replica's ledger.
+    fn add_directories(&self, replicas: &mut [Replica]) {
+        for (number, replica) in replicas.iter_mut().enumerate() {
+            if let Some(room) = &mut replica.room {
+                let ledger = self.serving.run.replica(number).ledger();
+                replica.disk = ledger.metadata().ok().map(|about| about.dev());
+                let growth = self.serving.growth_in_switch(number);
+                room.needed_bytes = room.needed_bytes.saturating_add(growth);
+            }
+        }
+    }
+
     fn replica(&self, number: usize, status: Option<Status>) -> Replica {
         let mut replica = Replica::default();
         if let Some(crash) = self.supervisor.last_crash(number) {
@@ -332,7 +349,8 @@ impl Reconciler {
             return replica;
         };
         replica.serves = serves(&status);
-        replica.purge_obstacle = status.held.and_then(|it| it.purge_obstacle);
+        let held = status.held.unwrap_or_default();
+        (replica.purge_obstacle, replica.room) = (held.purge_obstacle, held.switch_room);
         replica.is_primary = status.primary == status.replica;
         let successor = status.configuration.and_then(|it| it.successor);
         replica.successor = successor.map(|it| it.digest);
