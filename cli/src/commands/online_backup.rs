@@ -72,7 +72,7 @@ async fn back_up(arguments: &OnlineBackupArguments) -> Result<ExitCode, CliError
             let written = part.as_file_mut().write_all(bytes);
             written.map_err(|it| Failure::Local(write_error(part.path())(it).into()))
         };
-        let (sequence, bytes) = match replica.ask(&service.request, &mut store).await {
+        let (report, bytes) = match replica.ask(&service.request, &mut store).await {
             Ok(stored) => stored,
             Err(Failure::Local(error)) => return Err(error),
             Err(Failure::Replica(why)) => {
@@ -83,11 +83,12 @@ async fn back_up(arguments: &OnlineBackupArguments) -> Result<ExitCode, CliError
         attempts.iter().for_each(output::warn);
         let (path, mut deleted) = (destination.finish(part, &service)?, Vec::new());
         let removed = destination.remove_old(&service, &path, &mut deleted);
-        let path = path.display().to_string();
+        let (path, sequence) = (path.display().to_string(), report.sequence);
+        report.uncertified.iter().for_each(output::warn);
         match arguments.output {
             OutputFormat::Json => output::print_json(&json!({
                 "file": path, "replica": number, "sequence": sequence, "bytes": bytes,
-                "deleted": deleted,
+                "deleted": deleted, "uncertified": report.uncertified,
             })),
             OutputFormat::Text => {
                 output::print(format_args!(

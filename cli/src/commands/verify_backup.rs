@@ -73,6 +73,7 @@ fn report(backup: &Unpacked, format: OutputFormat) {
         backup.horizon.next(),
         backup.snapshot.map(|it| it.sequence.0),
     );
+    backup.uncertified.iter().for_each(output::warn);
     if format == OutputFormat::Json {
         return output::print_json(&json!({
             "origin": origin.as_str(),
@@ -85,6 +86,7 @@ fn report(backup: &Unpacked, format: OutputFormat) {
             "size": backup.tree.0,
             "root": backup.tree.1.to_base64(),
             "snapshot": snapshot,
+            "uncertified": backup.uncertified,
             "unchecked": unchecked,
         }));
     }

@@ -5,6 +5,7 @@ mod response;
 #[cfg(target_os = "linux")]
 use std::path::PathBuf;
 
+use byzantine_status::BackupReport;
 use response::exchange;
 pub(crate) use response::{Failure, Sink};
 use serde::Serialize;
@@ -24,12 +25,12 @@ pub(crate) enum Place {
 }
 
 impl Replica {
-    /// Gives the bytes of its response to `sink`, and returns the last sequence and the length.
+    /// Gives the bytes of its response to `sink`, and returns its report and the length.
     pub(crate) async fn ask(
         &self,
         request: &impl Serialize,
         sink: Sink<'_>,
-    ) -> Result<(u64, u64), Failure> {
+    ) -> Result<(BackupReport, u64), Failure> {
         let done = match &self.place {
             #[cfg(target_os = "linux")]
             Place::Data(data) => {
@@ -51,7 +52,7 @@ impl Replica {
         pod: &str,
         request: &impl Serialize,
         sink: Sink<'_>,
-    ) -> Result<Option<(u64, u64)>, Failure> {
+    ) -> Result<Option<(BackupReport, u64)>, Failure> {
         let replica = format!("--replica={}", self.number);
         let exec = ["exec", "--stdin", pod, "--container=sidecar", "--"];
         let words = [

@@ -1,7 +1,9 @@
-//! Finds the first write after a call on whose effect a client may rely.
+//! Finds the writes on whose effect a client may rely.
+
+use std::ops::RangeInclusive;
 
 use byzantine_base::error::LedgerError;
-use byzantine_consensus::Execution;
+use byzantine_consensus::{Execution, Sequence};
 use byzantine_store::ledger::History;
 
 use super::app::stamp::ordinal;
@@ -56,6 +58,42 @@ impl AcknowledgedWrites {
         }
         Ok(())
     }
+}
+
+/// How many of these calls are acknowledged writes. `None` if they cannot be read. It blocks.
+pub fn count_acknowledged(calls: &RangeInclusive<u64>, ledger: &dyn History) -> Option<u64> {
+    let (mut count, mut next) = (0, ledger.batch_of_call(*calls.start()).ok()?);
+    loop {
+        let batches = ledger.calls_from(next, READ_BATCHES).ok()?;
+        let writes = batches.iter().flat_map(|batch| writes_in(batch, 0));
+        count += writes.filter(|write| calls.contains(write)).count() as u64;
+        let is_before_end = |last: &&Execution| {
+            let mut ordinals = last.items.iter().filter_map(ordinal);
+            ordinals.all(|call| call < *calls.end())
+        };
+        match batches.last().filter(is_before_end) {
+            Some(last) => next = last.sequence.next(),
+            None => return Some(count),
+        }
+    }
+}
+
+/// Takes the certified calls out of `calls`, each with its batch, and returns the acknowledged writes
+/// among them. Calls that cannot be read are dropped. It blocks.
+pub(crate) fn take_acknowledged(
+    calls: &mut Vec<(Sequence, u64)>,
+    ledger: &dyn History,
+) -> Vec<u64> {
+    let last = ledger.last_certified();
+    let certified = calls.extract_if(.., |(sequence, _)| *sequence <= last);
+    let certified: Vec<_> = certified.collect();
+    let mut found = Vec::new();
+    for group in certified.chunk_by(|one, next| one.0 == next.0) {
+        let batches = ledger.calls_from(group[0].0, 1).unwrap_or_default();
+        let writes = batches.iter().flat_map(|batch| writes_in(batch, 0));
+        found.extend(writes.filter(|write| group.iter().any(|(_, call)| call == write)));
+    }
+    found
 }
 
 fn writes_in(batch: &Execution, after: u64) -> impl Iterator<Item = u64> {

@@ -255,6 +255,7 @@ impl Rerun {
             .ok_or("the request's body cannot be read")?;
         let result = app.call(request, &instance, ordinal).await;
         let answer = app.answer(item, &base, ordinal, result);
+        app.failed_writes().clear();
         app.finish_call().await;
         answer.or_else(|failure| {
             // The app has executed the call and is still usable. A certified 502 is not compared.

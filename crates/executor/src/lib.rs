@@ -32,7 +32,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-pub use acknowledged::AcknowledgedWrites;
+pub use acknowledged::{AcknowledgedWrites, count_acknowledged};
 pub use app::caller::LATE_TIMEOUT;
 use app::caller::{Caller, CallerParts};
 use app::client::AppClient;

@@ -183,6 +183,11 @@ impl Differences {
         self.outvoted > self.agreed
     }
 
+    /// The last call of the newest agreed snapshot from which the app's state descends.
+    pub const fn agreed(&self) -> u64 {
+        self.agreed
+    }
+
     /// Whether it may have given another response to this call than the certified one.
     pub const fn is_outvoted_from(&self, call: u64) -> bool {
         self.outvoted >= call

@@ -3,6 +3,7 @@
 //! Each document is one line of JSON. The client sends a request, and the sidecar sends messages.
 
 use std::collections::BTreeMap;
+use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
@@ -42,4 +43,41 @@ pub struct BackupReport {
     pub sequence: u64,
     /// The SHA-256 of its bytes, in hexadecimal.
     pub sha256: String,
+    /// Present if it has an uncertified snapshot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uncertified: Option<UncertifiedSnapshot>,
+}
+
+/// The snapshot of a `Directory` app that a backup has although the replicas have not certified it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct UncertifiedSnapshot {
+    /// It has every write up to this call.
+    pub finished: u64,
+    /// How many acknowledged writes of the backup follow that call, if they could be counted.
+    pub later_writes: Option<u64>,
+}
+
+/// The warning for an administrator.
+impl fmt::Display for UncertifiedSnapshot {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            out,
+            "the backup's newest snapshot is not certified, so the replicas' files may differ. If \
+             the replay of a restore differs, the service continues from this replica's files \
+             after call {}. ",
+            self.finished
+        )?;
+        let count = match self.later_writes {
+            Some(0) => return write!(out, "No acknowledged write follows that call"),
+            Some(count) => count.to_string(),
+            None => "an unknown number".to_owned(),
+        };
+        write!(
+            out,
+            "That would lose the acknowledged writes that follow it ({count}), and need \
+             --accept-loss\n  next: run `byz snapshot` directly before a backup, and see `byz \
+             status` for the files that differ"
+        )
+    }
 }

@@ -35,7 +35,7 @@ use serde::{Deserialize, Serialize};
 
 pub use adoption::{AdoptionDelay, AdoptionSummary, BehaviorAdoption};
 pub use availability::RecentCalls;
-pub use backup::{BackupMessage, BackupReport, BackupRequest};
+pub use backup::{BackupMessage, BackupReport, BackupRequest, UncertifiedSnapshot};
 pub use cause::{Cause, OUTVOTED_IN_MEMORY, RequestPosition};
 pub use configuration::{ConfigurationStatus, SuccessorStatus};
 pub use differences::{Differences, DifferingPage};

@@ -20,6 +20,9 @@ pub struct PointStatus {
     /// agreed snapshot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub vouches: Option<bool>,
+    /// The acknowledged writes that its app has answered with a 5xx, and that its files lack.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub failed_writes: Vec<u64>,
     /// This replica's newest snapshot that may be certified.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub newest: Option<PeerSnapshot>,
@@ -82,7 +85,7 @@ pub struct KeptFiles {
     /// They have no write after this call. Absent if that is unknown, as after a reboot.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub begun: Option<u64>,
-    /// The first acknowledged write after `finished`.
+    /// The first acknowledged write after `finished`, or else the first one that the app has failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lacks: Option<u64>,
     /// Whether the app is declared crash-safe. It was killed, or failed to stop.
@@ -94,7 +97,7 @@ pub struct KeptFiles {
     /// Of the replica's own files: whether the app ended in order after its last write.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub saved: bool,
-    /// Of its own files: how many acknowledged writes follow `finished`.
+    /// Of its own files: how many acknowledged writes follow `finished`, or have failed in the app.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lacking_writes: Option<u64>,
     /// Of its own files: their content without times, in up to 256 groups by the digest of the path.

@@ -20,6 +20,7 @@
 //! | `gave-up` | The restart point that this replica wants to skip | Written atomically, before it says so |
 //! | `kept` | The summary of the kept files, and their range of writes | Written atomically, after all their chunks |
 //! | `kept-ending` | Whether the app of that copy stopped in order, for a handover, or during a read | Written atomically, after `kept` |
+//! | `failed-writes` | The acknowledged writes that the app has failed, for its files and for the kept ones | Written atomically, after their certification and before `kept` |
 //! | `restored-bases` | What the bases held at the last restore. Kept files are the changes to those, even if a base was edited since. | Written atomically, before a restore |
 //! | `promised` | The copies whose adoption this replica has signed | Written atomically, before the signature is sent |
 //! | `root-hashes`, `base-hashes` | The chunk digests of each file, by device, inode, size, modification time and status change time | Checksummed; ignored after a reboot |
@@ -48,6 +49,7 @@ mod download;
 mod exclude;
 mod explanation;
 mod export;
+mod failed_writes;
 mod files;
 mod handover;
 mod hashes;
@@ -101,6 +103,8 @@ use displaced::Displaced;
 pub use download::Download;
 pub use exclude::Exclude;
 pub use explanation::Explanation;
+pub use export::BackupCopy;
+use failed_writes::FailedWrites;
 pub use hot_journals::hot_journal;
 use kept::Copies;
 pub use kept::{Ended, Kept};
@@ -163,6 +167,7 @@ pub struct DirectorySnapshots {
     chunks: Arc<Chunks>,
     catalog: Mutex<Catalog>,
     copies: Mutex<Copies>,
+    failed_writes: Mutex<Record<FailedWrites>>,
     point_state: PointState,
     /// Not set at startup, so that the chunks of an interrupted transfer stay.
     has_garbage: AtomicBool,
@@ -193,6 +198,7 @@ impl DirectorySnapshots {
             chunks: Arc::new(Chunks::open(store.join(CHUNKS))?),
             catalog: Mutex::new(Catalog::open(store.join(RECORDS))?),
             copies: Mutex::new(Copies::load(&store)?),
+            failed_writes: Mutex::new(FailedWrites::load(&store)),
             point_state: PointState::default(),
             has_garbage: AtomicBool::new(false),
             difference: Mutex::default(),

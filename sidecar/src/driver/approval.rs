@@ -183,8 +183,14 @@ impl Driver {
             };
             if status.executed < target {
                 let done = status.executed;
+                let cause = if done == Sequence(0) && status.certified >= target {
+                    "; it has the log, and its app is not ready. If the replay of a Directory app \
+                     differs there, run `byz snapshot` while no client writes"
+                } else {
+                    ""
+                };
                 return Some(format!(
-                    "the new replica {id} is catching up: at sequence {done} of {target}"
+                    "the new replica {id} is catching up: at sequence {done} of {target}{cause}"
                 ));
             }
         }

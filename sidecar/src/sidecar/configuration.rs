@@ -319,6 +319,7 @@ impl Seat<'_> {
             differences: Arc::clone(stores.snapshots.differences()),
             data: config.data.clone(),
             orders: Orders::of(&config.data),
+            proposal: shared.proposal.subscribe(),
             can_request: has_requested_points(self.configuration()),
             is_crash_safe: config.directory.as_ref()?.crash_safe,
         })

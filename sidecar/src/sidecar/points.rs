@@ -13,9 +13,9 @@ use byzantine_base::config::limits::VOTE_LIFETIME_MS;
 use byzantine_base::message::point_request::{self, Signed};
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_executor::AcknowledgedWrites;
-use byzantine_proof::{ReplicaId, SecretKey};
+use byzantine_proof::{Digest, ReplicaId, SecretKey};
 use byzantine_recovery::directory::{Condition, Duty, Event, Report, View};
-use byzantine_recovery::{OrderKind, RestartPlace};
+use byzantine_recovery::{Order, OrderKind, RestartPlace};
 use byzantine_store::differences::SharedDifferences;
 use byzantine_store::directory_snapshots::{DirectorySnapshots, Kept, Peers, PointReport};
 use byzantine_store::ledger::Ledger;
@@ -26,6 +26,8 @@ use report::Reporter;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+
+use crate::driver::Proposal;
 
 /// Between two looks at the administrator's files.
 const PERIOD: Duration = Duration::from_millis(250);
@@ -50,6 +52,7 @@ pub(super) struct PointMember {
     pub(super) differences: Arc<SharedDifferences>,
     pub(super) data: PathBuf,
     pub(super) orders: Orders,
+    pub(super) proposal: watch::Receiver<Proposal>,
     /// Whether the configuration has requested points and agreed skips.
     pub(super) can_request: bool,
     pub(super) is_crash_safe: bool,
@@ -63,17 +66,20 @@ impl PointMember {
         let [mut after_own, mut after_approved] = [AcknowledgedWrites::default(); 2];
         let mut reporter = Reporter::new(&self.data);
         let (mut submitting, mut due_since) = (JoinSet::new(), None);
+        let (mut proposal, mut demanded_for) = (self.proposal.clone(), None);
         loop {
             news.mark_unchanged();
             let others = peers.borrow_and_update().clone();
             let kept = match self.store.kept() {
                 Some(kept) => {
                     let lacks = self.first_write(&mut after_own, kept.extent.finished).await;
-                    Some((kept, lacks))
+                    let failed = self.store.failed_writes_of(kept.summary.digest());
+                    Some((kept, lacks.or(failed.first().copied())))
                 }
                 None => None,
             };
             let view = self.view(kept.as_ref());
+            self.demand_for_guests(&view, &mut demanded_for);
             self.do_duties(&view, &mut after_approved).await;
             let report = point_state.member().report(&view);
             let point_report = self.point_report(&report, kept);
@@ -96,6 +102,7 @@ impl PointMember {
             tokio::select! {
                 _ = news.changed() => {}
                 _ = peers.changed() => {}
+                Ok(()) = proposal.changed() => {}
                 () = tokio::time::sleep(PERIOD) => {}
             }
             tokio::time::sleep(LEAST_PERIOD).await;
@@ -135,6 +142,27 @@ impl PointMember {
         view.tip = Some(RestartPlace::new(tip.ordinal, tip.sequence, tip.time));
         view.time = self.driver.now().0;
         view
+    }
+
+    /// Rule 81: demands a point once for each approved successor with guests, who cannot vote for one
+    /// although their replay may differ. The demand is stored as an order, because the successor may
+    /// begin before the point. `last` is the successor of the last demand.
+    fn demand_for_guests(&self, view: &View, last: &mut Option<Digest>) {
+        let Proposal::Valid(successor) = self.proposal.borrow().clone() else {
+            return;
+        };
+        // Until its app serves, the member may not know the last call.
+        if !successor.approved || successor.joining.is_empty() || view.app != Condition::Serving {
+            return;
+        }
+        let digest = successor.configuration.digest();
+        let call = self.store.point_state().member().last_call();
+        if last.replace(digest) != Some(digest)
+            && view.demanded < Some(call)
+            && let Err(error) = self.orders.give(Order::Snapshot(call))
+        {
+            tracing::warn!(%error, "cannot demand a snapshot for the new replicas; run `byz snapshot`");
+        }
     }
 
     async fn do_duties(&self, view: &View, search: &mut AcknowledgedWrites) {

@@ -257,7 +257,7 @@ fn pruning_follows_a_backup_that_ends_where_the_ledger_did() {
         assert_eq!(replica.ledger.first_bodies(), copied.next());
         Ok(())
     });
-    assert_eq!(taken.unwrap(), Sequence(401));
+    assert_eq!(taken.unwrap().sequence, 401);
     assert!(replica.ledger.horizon() > Sequence(380));
     let (unpacked, _) = replica.unpack(&file);
     let extent = [unpacked.horizon, unpacked.first_bodies, unpacked.sequence];

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use byzantine_cli_base::output;
 use byzantine_proof::ContentHasher;
-use byzantine_status::BackupMessage;
+use byzantine_status::{BackupMessage, BackupReport};
 use serde::Serialize;
 use tokio::io::{
     AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader,
@@ -45,7 +45,7 @@ impl From<CliError> for Failure {
     }
 }
 
-/// Returns the last sequence and the length; `None` if the response ends early.
+/// Returns the replica's report and the length; `None` if the response ends early.
 ///
 /// `output` stays open until then. In a pod, that keeps the command alive while its last bytes are in
 /// transit.
@@ -53,7 +53,7 @@ pub(super) async fn exchange(
     (input, mut output): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
     request: &impl Serialize,
     sink: Sink<'_>,
-) -> Result<Option<(u64, u64)>, Failure> {
+) -> Result<Option<(BackupReport, u64)>, Failure> {
     let line = serde_json::to_string(request).expect("texts always serialise") + "\n";
     // If the other side does not read it, its response says why.
     let _ = timeout(SILENCE_LIMIT, output.write_all(line.as_bytes())).await;
@@ -76,7 +76,7 @@ pub(super) async fn exchange(
                         "try again",
                     ));
                 }
-                return Ok(Some((report.sequence, content.length)));
+                return Ok(Some((report, content.length)));
             }
             None => return Ok(None),
         }

@@ -11,6 +11,7 @@ use std::time::{Duration, SystemTime};
 use byzantine_base::config::limits::{CONCURRENT_READS, buffered_bytes};
 use byzantine_base::config::{App, StateKind};
 use byzantine_base::error::SidecarError;
+use byzantine_base::message::diff::leaf;
 use byzantine_base::message::request::is_safe;
 use byzantine_base::message::response::{AppBody, Received, Responder};
 use byzantine_base::message::rules::HttpRules;
@@ -101,6 +102,8 @@ pub(crate) struct Caller {
     /// The last call whose body could not be read.
     unreadable: Option<u64>,
     serving: ServingRecord,
+    /// The writes that a `Directory` app has failed, each with its batch, until they are certified.
+    failed_writes: Vec<(Sequence, u64)>,
     /// By ordinal.
     drifts: Drifts<u64>,
     /// The requests that this process never gets.
@@ -180,6 +183,7 @@ impl Caller {
             unanswered: Vec::new(),
             unreadable: None,
             serving: ServingRecord::default(),
+            failed_writes: Vec::new(),
             drifts: Drifts::default(),
             reader_paths: None,
             is_reader: false,
@@ -612,6 +616,10 @@ impl Caller {
             }
             Err(failure) => return Err(failure),
         };
+        let has_failed = || leaf(&answer).is_some_and(|leaf| leaf.status >= 500);
+        if self.kind() == StateKind::Directory && !is_safe(&request.method) && has_failed() {
+            self.failed_writes.push((place.sequence, ordinal));
+        }
         self.dropped = dropped.then_some(ordinal);
         self.unanswered.clear();
         Ok(answer)
@@ -620,6 +628,10 @@ impl Caller {
     /// Whether the app dropped the connection of this call, and has responded to none since.
     pub(crate) fn has_dropped(&self, ordinal: u64) -> bool {
         self.dropped == Some(ordinal)
+    }
+
+    pub(crate) const fn failed_writes(&mut self) -> &mut Vec<(Sequence, u64)> {
+        &mut self.failed_writes
     }
 
     pub(crate) const fn take_dropped(&mut self) -> Option<u64> {

@@ -604,6 +604,7 @@ impl Lifecycle {
                     if let Some(point) = point {
                         self.snapshots.note_restored(point.sequence);
                     }
+                    self.app.failed_writes().clear();
                     self.directory.note_restored(point);
                     return point;
                 }
@@ -922,6 +923,11 @@ impl Directory {
         }
         let digest = restored.map_or(Digest::of(&[]), |it| it.digest());
         let is_vouched = self.store.vouched().contains(&digest);
+        // The replay sends the later writes again.
+        let lacking = point
+            .filter(|_| !is_vouched)
+            .map_or(0, |point| point.ordinal);
+        self.store.retain_failed_writes(|call| call <= lacking);
         let start = point.map(|it| (it.into(), digest, is_vouched));
         self.report
             .differences()

@@ -112,6 +112,7 @@ impl Lifecycle {
             Purpose::Rebuild(health, due) => (Some(health), due),
             Purpose::Handover => (None, 0),
         };
+        self.review_failed_writes().await;
         let directory = &*self.directory;
         let (held, extent) = match self.app.serving().held() {
             Held::Unknown => (directory::Held::Unknown(due), Extent::default()),
@@ -320,7 +321,7 @@ impl Directory {
         view.needs_vouchers = self.report.differences().is_active();
         if let Some(kept) = &mut view.kept {
             let lacks = self.placement.has_acknowledged_write_after(kept.finished);
-            kept.is_complete = !lacks.await;
+            kept.is_complete &= !lacks.await;
         }
         view
     }

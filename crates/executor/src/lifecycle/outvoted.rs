@@ -134,10 +134,23 @@ impl Lifecycle {
         }
     }
 
+    /// Rule 84: records the acknowledged writes that a `Directory` app has failed, and forgets those
+    /// that an agreed snapshot has settled.
+    pub(super) async fn review_failed_writes(&mut self) {
+        let Some(directory) = self.directory.get() else {
+            return;
+        };
+        let failed = self.app.failed_writes();
+        directory.placement.record_failed(failed).await;
+        let agreed = self.differences().lock().agreed();
+        directory.store.retain_failed_writes(|call| call > agreed);
+    }
+
     /// Records whether the app was outvoted, and rebuilds an opposed app whose turn has come. Call
     /// this between two batches.
     pub(crate) async fn review_differences(&mut self) {
         self.check_inherited().await;
+        self.review_failed_writes().await;
         let (is_outvoted, is_opposed) = {
             let differences = self.differences().lock();
             (differences.is_outvoted(), differences.opposed().is_some())

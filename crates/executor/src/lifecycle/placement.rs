@@ -22,7 +22,7 @@ use byzantine_store::ledger::{History, call_range};
 use byzantine_submission::restart_points::DuePoint;
 use tokio::sync::watch;
 
-use crate::acknowledged::AcknowledgedWrites;
+use crate::acknowledged::{AcknowledgedWrites, take_acknowledged};
 use crate::app::stamp::ordinal;
 
 /// Sequences read from the history at a time. More than a window, so that one read reaches the
@@ -167,6 +167,21 @@ impl Placement {
         let history = Arc::clone(&self.history);
         let first = move || AcknowledgedWrites::default().first_after(call, &*history);
         run_blocking(first).await.is_some()
+    }
+
+    /// Rule 84: takes the certified writes out of those that the app has `failed`, and records the
+    /// acknowledged ones.
+    pub(super) async fn record_failed(&self, failed: &mut Vec<(Sequence, u64)>) {
+        if failed.is_empty() {
+            return;
+        }
+        let (history, store) = (Arc::clone(&self.history), Arc::clone(&self.store));
+        let mut open = failed.clone();
+        let record = move || {
+            store.note_failed_writes(&take_acknowledged(&mut open, &*history));
+            open
+        };
+        *failed = run_blocking(record).await;
     }
 
     /// The agreed time of `call`, or of the last certified batch if the ledger lacks that call.

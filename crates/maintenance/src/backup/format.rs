@@ -20,6 +20,9 @@ const FORMAT_1: &[u8] = b"byzantine-online-backup/1\n";
 /// That of a backup with [`Record::KeptFiles`], which earlier releases cannot read.
 const FORMAT_2: &[u8] = b"byzantine-online-backup/2\n";
 
+/// That of a backup with [`Record::UncertifiedSnapshot`], for the same reason.
+const FORMAT_3: &[u8] = b"byzantine-online-backup/3\n";
+
 /// More than the longest piece of a ledger.
 const MAX_RECORD_BYTES: u32 = 32 << 20;
 
@@ -53,6 +56,19 @@ pub(super) enum Record {
     End([u8; 64]),
     /// With data: the chunks of a `Directory` app's kept files.
     KeptFiles(Kept),
+    /// With data: the same for an uncertified snapshot, which a restore takes as kept files.
+    UncertifiedSnapshot(Kept),
+}
+
+impl Record {
+    /// The first format that has it.
+    const fn format(&self) -> &'static [u8] {
+        match self {
+            Self::KeptFiles(_) => FORMAT_2,
+            Self::UncertifiedSnapshot(_) => FORMAT_3,
+            _ => FORMAT_1,
+        }
+    }
 }
 
 /// What a backup says of itself.
@@ -90,8 +106,9 @@ pub(super) struct Reader<R> {
 }
 
 impl<W: Write> Writer<W> {
-    pub(super) fn new(output: W, has_kept_files: bool) -> io::Result<Self> {
-        let format = if has_kept_files { FORMAT_2 } else { FORMAT_1 };
+    /// `copy` is the record of the kept files, if one will follow.
+    pub(super) fn new(output: W, copy: Option<&Record>) -> io::Result<Self> {
+        let format = copy.map_or(FORMAT_1, Record::format);
         let hasher = ContentHasher::default();
         let mut writer = Self {
             output,
@@ -162,14 +179,12 @@ impl<R: Read> Reader<R> {
             hasher,
         };
         let line = reader.at_most(FORMAT_1.len() as u64)?;
-        let known = [FORMAT_1, FORMAT_2].into_iter().find(|it| *it == line);
+        let known = [FORMAT_1, FORMAT_2, FORMAT_3]
+            .into_iter()
+            .find(|it| *it == line);
         reader.format = known.ok_or(BackupError::Format)?;
         reader.hasher.update(reader.format);
         Ok(reader)
-    }
-
-    pub(super) fn admits_kept_files(&self) -> bool {
-        self.format == FORMAT_2
     }
 
     pub(super) fn next(&mut self) -> Result<Record> {
@@ -183,7 +198,11 @@ impl<R: Read> Reader<R> {
         if bytes.len() as u64 != u64::from(length) {
             return Err(truncated());
         }
-        let record = borsh::from_slice(&bytes).map_err(|_| invalid("a record is malformed"))?;
+        let record: Record =
+            borsh::from_slice(&bytes).map_err(|_| invalid("a record is malformed"))?;
+        if record.format() > self.format {
+            return Err(invalid("it has a record that no replica writes"));
+        }
         if !matches!(record, Record::End(_)) {
             self.hasher.update(&head);
             self.hasher.update(&bytes);

@@ -2,8 +2,10 @@
 
 use byzantine_config::StateKind;
 use byzantine_consensus::{LedgerState, Sequence};
+use byzantine_executor::count_acknowledged;
 use byzantine_proof::{Chain, Digest};
 use byzantine_recovery::{Floor, key_expiry};
+use byzantine_status::UncertifiedSnapshot;
 use byzantine_store::directory_snapshots::Summary;
 use byzantine_store::ledger::Ledger;
 pub(super) use byzantine_store::ledger::reconfigures;
@@ -75,6 +77,15 @@ impl Extent<'_> {
             Some(it) if !self.fits(it)? => "the snapshot names another last call than the log",
             _ => return Ok(None),
         }))
+    }
+
+    /// What a restore could lose with an uncertified snapshot that has the writes up to `finished`.
+    pub(super) fn uncertified(&self, finished: u64) -> UncertifiedSnapshot {
+        let calls = finished.saturating_add(1)..=self.end.ordinal;
+        UncertifiedSnapshot {
+            finished,
+            later_writes: count_acknowledged(&calls, self.ledger),
+        }
     }
 
     /// A restart point may be in the middle of the next batch.

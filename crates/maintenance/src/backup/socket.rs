@@ -186,29 +186,26 @@ fn respond(stream: &UnixStream, source: &Source) -> Result<BackupReport> {
         }
     } else {
         let taken = take(&line, source, &mut output);
-        report.sequence =
-            taken.inspect_err(|error| tracing::warn!(%error, "a backup has failed"))?;
+        report = taken.inspect_err(|error| tracing::warn!(%error, "a backup has failed"))?;
         tracing::info!(sequence = report.sequence, "a backup was taken");
     }
     report.sha256 = output.hasher.finish().digest.to_string();
     Ok(report)
 }
 
-/// Returns the last sequence of the backup.
-fn take(request: &[u8], source: &Source, output: &mut Output<'_>) -> Result<u64> {
+fn take(request: &[u8], source: &Source, output: &mut Output<'_>) -> Result<BackupReport> {
     let request: BackupRequest = serde_json::from_slice(request).map_err(|error| {
         let why = format!("the request cannot be read: {error}");
         refused(why, "use the byz of the sidecar's release")
     })?;
     let (stream, mut reported) = (output.stream, output.began);
-    let end = source.take(&request, output, |copied, end| {
+    source.take(&request, output, |copied, end| {
         if reported.elapsed() < PROGRESS_INTERVAL {
             return Ok(());
         }
         reported = Instant::now();
         send(stream, &BackupMessage::Progress(copied.0, end.0))
-    })?;
-    Ok(end.0)
+    })
 }
 
 fn send(mut stream: &UnixStream, message: &BackupMessage) -> io::Result<()> {

@@ -11,11 +11,11 @@ use byzantine_base::error::SidecarError;
 use byzantine_config::{Config, StateKind};
 use byzantine_consensus::{Blob, Entries, Entry, LedgerState, Sequence};
 use byzantine_proof::{Chain, Configuration, ReplicaId, SecretKey};
-use byzantine_status::BackupRequest;
+use byzantine_status::{BackupReport, BackupRequest};
 use byzantine_store::archive;
 use byzantine_store::blobs::BlobStore;
 use byzantine_store::configurations::Configurations;
-use byzantine_store::directory_snapshots::{DirectorySnapshots, Summary};
+use byzantine_store::directory_snapshots::{BackupCopy, DirectorySnapshots, Summary};
 use byzantine_store::disk_space::DiskMonitor;
 use byzantine_store::keystore::Keystore;
 use byzantine_store::ledger::{Hold, Ledger, LedgerError};
@@ -81,14 +81,14 @@ impl Source {
         Self { staleness, ..self }
     }
 
-    /// Writes the encrypted backup, and returns its last sequence. `progress` is told the last
-    /// sequence that is copied, and that one. It blocks, and only one may run at a time.
+    /// Writes the encrypted backup, and returns its report without the digest. `progress` is told the
+    /// last sequence that is copied, and the backup's last. It blocks, and only one may run at a time.
     pub fn take(
         &self,
         request: &BackupRequest,
         output: impl Write,
         mut progress: impl FnMut(Sequence, Sequence) -> io::Result<()>,
-    ) -> Result<Sequence> {
+    ) -> Result<BackupReport> {
         let recipients = recipients(request)?;
         if let Some(why) = (self.staleness)() {
             let why = format!("its ledger may be out of date: {why}");
@@ -116,17 +116,25 @@ impl Source {
             let why = format!("the app could not be rebuilt from a backup: {why}");
             return Err(refused(why, next));
         }
-        let store = self.snapshots.directories();
-        let kept = store.and_then(|it| Some((it, it.kept()?)));
-        let mut writer = Writer::new(Encryptor::new(output, &recipients)?, kept.is_some())?;
+        let copy = self.copy(&extent, point)?;
+        let uncertified = (copy.as_ref().filter(|copy| copy.is_snapshot))
+            .map(|copy| extent.uncertified(copy.kept.extent.finished));
+        let copy = copy.map(|copy| {
+            let record = if copy.is_snapshot {
+                Record::UncertifiedSnapshot(copy.kept)
+            } else {
+                Record::KeptFiles(copy.kept)
+            };
+            (record, copy.stored)
+        });
+        let output = Encryptor::new(output, &recipients)?;
+        let mut writer = Writer::new(output, copy.as_ref().map(|(record, _)| record))?;
         self.put_head(&mut writer, &chain, end.sequence)?;
         if let Some(snapshot) = snapshot {
             snapshot.put(&mut writer, self.replica())?;
         }
-        if let Some((store, kept)) = kept {
-            let summary = kept.summary.clone();
-            let record = Record::KeptFiles(kept);
-            put_chunks(&mut writer, &record, (store, &summary), self.replica())?;
+        if let Some((store, (record, stored))) = self.snapshots.directories().zip(copy) {
+            put_chunks(&mut writer, &record, (store, &stored), self.replica())?;
         }
         self.put_files(&mut writer, request)?;
         let mut copied = |sequence| progress(sequence, end.sequence);
@@ -136,7 +144,11 @@ impl Source {
             return Err(overtaken());
         }
         writer.finish(&key)?.finish()?.flush()?;
-        Ok(end.sequence)
+        Ok(BackupReport {
+            sequence: end.sequence.0,
+            uncertified,
+            ..BackupReport::default()
+        })
     }
 
     /// A version that is on trial has files that the service never had.
@@ -208,6 +220,21 @@ impl Source {
             }
         }
         Ok(None)
+    }
+
+    /// What a restore can continue from if its replay after the `certified` snapshot differs.
+    fn copy(&self, extent: &Extent<'_>, certified: Option<Point>) -> Result<Option<BackupCopy>> {
+        let Some(store) = self.snapshots.directories() else {
+            return Ok(None);
+        };
+        let start = certified.map_or(0, |point| point.ordinal);
+        let snapshots = store.clean_offers().into_iter().map(|offer| offer.summary);
+        for snapshot in snapshots.filter(|snapshot| snapshot.point.ordinal > start) {
+            if extent.obstacle(Some((&snapshot).into()))?.is_none() {
+                return Ok(store.backup_copy(Some(snapshot)));
+            }
+        }
+        Ok(store.backup_copy(None))
     }
 
     fn put_head(

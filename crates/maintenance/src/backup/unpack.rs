@@ -16,6 +16,7 @@ use byzantine_proof::{
     ResponseLeaf,
 };
 use byzantine_recovery::Floor;
+use byzantine_status::UncertifiedSnapshot;
 use byzantine_store::configurations::Configurations;
 use byzantine_store::ledger::Ledger;
 use byzantine_store::{archive, versions};
@@ -55,6 +56,8 @@ pub struct Unpacked {
     /// If it has the kept files of a `Directory` app: the call up to which they have every write,
     /// according to the member.
     pub kept_files: Option<u64>,
+    /// Present if those files are an uncertified snapshot.
+    pub uncertified: Option<UncertifiedSnapshot>,
 }
 
 /// The snapshot of a verified backup.
@@ -171,10 +174,11 @@ impl Target<'_> {
         let mut log = Log::create(&data, &self.chain, replica)?;
         let (mut point, mut kept, mut trees) = (None, None, Vec::new());
         let is_directory = self.description.state == StateKind::Directory;
-        let admits_kept_files = is_directory && reader.admits_kept_files();
         let roots = &self.description.roots;
         let signature = loop {
-            match reader.next()? {
+            let record = reader.next()?;
+            let is_snapshot = matches!(record, Record::UncertifiedSnapshot(_));
+            match record {
                 Record::File(name) if admits_file(&name, label) => {
                     write(&mut reader, &self.directory.join(name))?;
                 }
@@ -190,9 +194,11 @@ impl Target<'_> {
                     point = Some(Point::from(&summary));
                     snapshot::of_directories(&mut reader, &version, roots, summary)?;
                 }
-                Record::KeptFiles(files) if kept.is_none() && admits_kept_files => {
-                    kept = Some(files.extent.finished);
-                    snapshot::kept_files(&mut reader, &version, roots, files)?;
+                Record::KeptFiles(files) | Record::UncertifiedSnapshot(files)
+                    if kept.is_none() && is_directory =>
+                {
+                    kept = Some((files.extent.finished, is_snapshot));
+                    snapshot::kept_files(&mut reader, &version, roots, files, is_snapshot)?;
                 }
                 Record::Anchor(certificate) => log.begin_at(certificate)?,
                 Record::Hashes(hashes) => log.take_hashes(&hashes)?,
@@ -214,7 +220,7 @@ impl Target<'_> {
         &self,
         ledger: &Ledger,
         point: Option<Point>,
-        kept_files: Option<u64>,
+        kept: Option<(u64, bool)>,
     ) -> Result<Unpacked> {
         let (end, state) = (ledger.tip(), self.description.state);
         let first_bodies = ledger.first_bodies().max(Sequence(1));
@@ -246,7 +252,9 @@ impl Target<'_> {
             horizon: ledger.horizon(),
             first_bodies,
             snapshot: point.map(snapshot).transpose()?,
-            kept_files,
+            kept_files: kept.map(|(finished, _)| finished),
+            uncertified: (kept.filter(|(_, is_snapshot)| *is_snapshot))
+                .map(|(finished, _)| extent.uncertified(finished)),
         })
     }
 

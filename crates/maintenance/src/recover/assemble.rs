@@ -245,7 +245,7 @@ fn copy_kept_files(
         return Ok(());
     };
     for survivor in survivors {
-        if copy.install(&survivor.data, target)? {
+        if copy.install(&survivor.data, target, plan.copies.trusts_donor)? {
             return Ok(());
         }
     }

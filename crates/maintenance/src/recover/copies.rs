@@ -41,6 +41,8 @@ pub(super) struct Copies {
     shared: Option<(ReplicaId, FileCopy)>,
     /// Whether every replay is compared with files that have each acknowledged write.
     pub(super) is_checked: bool,
+    /// Whether the plan says that it trusts the survivor of `shared`.
+    pub(super) trusts_donor: bool,
     /// Lines for the plan.
     pub(super) remarks: Vec<String>,
     pub(super) risks: Vec<String>,
@@ -128,7 +130,8 @@ impl Copies {
             "The members keep a copy of the app's files after call {finished}, from these replicas: \
              {holders}. If the replay differs, `byz status` says how to continue from it."
         ));
-        if !chosen.is_agreed {
+        self.trusts_donor = !chosen.is_agreed;
+        if self.trusts_donor {
             self.risks.push(format!(
                 "whatever those files lack. Too few survivors have them, so this plan trusts \
                  replica {donor}, although every member will report them as its own"

@@ -4,15 +4,64 @@ use std::collections::HashSet;
 use std::path::Path;
 
 use byzantine_base::error::SnapshotError;
+use byzantine_base::runtime::tasks::lock;
 use byzantine_proof::Digest;
 
 use super::contents::contents;
+use super::kept::ending_in;
 use super::record::Record;
-use super::{CHUNKS, DirectorySnapshots, Kept, Listing, Summary, intact_chunk};
+use super::{CHUNKS, DirectorySnapshots, Ended, Kept, Listing, Summary, intact_chunk};
+use crate::serving_record::Extent;
 
 const KEPT: &str = "kept";
 
+/// The files that a backup has beside its certified snapshot.
+pub struct BackupCopy {
+    /// What they become in a restore.
+    pub kept: Kept,
+    /// Under which name this store has them.
+    pub stored: Summary,
+    /// Whether they are those of an uncertified snapshot.
+    pub is_snapshot: bool,
+}
+
 impl DirectorySnapshots {
+    /// The kept files, or an `uncertified` snapshot of this store if that has later calls.
+    ///
+    /// No record of failed writes goes with them, so they claim only the calls before the first.
+    pub fn backup_copy(&self, uncertified: Option<Summary>) -> Option<BackupCopy> {
+        let kept = self.kept();
+        let finished = kept.as_ref().map(|kept| kept.extent.finished);
+        let later = uncertified.filter(|snapshot| Some(snapshot.point.ordinal) >= finished);
+        let (mut kept, stored, is_snapshot, failed) = if let Some(snapshot) = later {
+            let call = snapshot.point.ordinal;
+            let kept = Kept {
+                summary: snapshot.as_copy(),
+                extent: Extent {
+                    finished: call,
+                    begun: Some(call),
+                    is_outvoted: false,
+                    is_terminated: true,
+                },
+                is_crash_safe: self.settings.crash_safe,
+            };
+            (kept, snapshot, true, self.failed_writes())
+        } else {
+            let stored = kept.as_ref()?.summary.clone();
+            let is_snapshot = lock(&self.copies).ended() == Some(Ended::AtPoint);
+            let failed = self.failed_writes_of(stored.digest());
+            (kept?, stored, is_snapshot, failed)
+        };
+        if let Some(first) = failed.first() {
+            kept.extent.finished = kept.extent.finished.min(first.saturating_sub(1));
+        }
+        Some(BackupCopy {
+            kept,
+            stored,
+            is_snapshot,
+        })
+    }
+
     /// Each chunk once, in an order that a [`Download`](super::Download) takes: the listing's first.
     pub fn chunks_of(&self, summary: &Summary) -> Result<Vec<Digest>, SnapshotError> {
         Ok(chunks_of(summary, &self.listing(summary)?))
@@ -27,8 +76,14 @@ impl Kept {
             .clone())
     }
 
+    /// Whether it is an uncertified snapshot from a backup, according to a store that is not open.
+    pub fn is_snapshot_in(&self, store: &Path) -> bool {
+        *ending_in(store).get() == Some((self.name(), Ended::AtPoint))
+    }
+
     /// Makes it the copy of a store that is not open, and that has its chunks.
-    pub fn write_to(self, store: &Path) -> Result<(), SnapshotError> {
+    pub fn write_to(self, store: &Path, is_snapshot: bool) -> Result<(), SnapshotError> {
+        ending_in(store).set(is_snapshot.then(|| (self.name(), Ended::AtPoint)))?;
         Record::load(store.join(KEPT))?.set(Some(self))
     }
 
@@ -61,7 +116,6 @@ fn data_digest(listing: Listing) -> Digest {
 mod tests {
     use super::*;
     use crate::directory_snapshots::tests::Replica;
-    use crate::serving_record::Extent;
 
     fn examined(files: &[(&str, &str)], time: u64, corrupt: Option<&str>) -> Option<Digest> {
         let replica = Replica::new();
@@ -76,6 +130,29 @@ mod tests {
         let store = chunk.ancestors().nth(2).unwrap();
         let found = Kept::read_from(store).unwrap().unwrap().examine(store);
         found.map(|(_, digest)| digest)
+    }
+
+    #[test]
+    fn a_backup_has_the_later_files_and_claims_no_failed_write() {
+        let replica = Replica::new();
+        replica.write("notes", "some");
+        replica.capture(1);
+        let chosen = || {
+            let copy = replica.store.backup_copy(replica.store.newest_summary());
+            copy.map(|copy| (copy.is_snapshot, copy.kept.extent.finished))
+        };
+        assert!(replica.store.backup_copy(None).is_none());
+        assert_eq!(chosen(), Some((true, 100)));
+        replica.store.note_failed_writes(&[40]);
+        assert_eq!(chosen(), Some((true, 39)));
+        for (finished, is_snapshot) in [(90, true), (150, false)] {
+            let extent = Extent {
+                finished,
+                ..Extent::default()
+            };
+            replica.store.keep(extent, 0, true).unwrap();
+            assert_eq!(chosen(), Some((is_snapshot, 39)));
+        }
     }
 
     #[test]

@@ -44,10 +44,19 @@ pub enum Ended {
     HandedOver,
     /// This read was under way.
     Reading(u64),
+    /// In order, at a restart point whose snapshot was not certified. A backup has supplied the files.
+    /// The replicas' files differed there, so no replay is compared with them.
+    AtPoint,
 }
 
 /// The digest of a copy, and its last write.
 type Name = (Digest, Option<u64>);
+
+/// How the app of a copy has ended, in the store at this path.
+pub(super) fn ending_in(store: &Path) -> Record<Option<(Name, Ended)>> {
+    let effect = "the kept files count as those of a killed app";
+    Record::load_or_default(store.join("kept-ending"), effect)
+}
 
 /// The copies in one store.
 pub(super) struct Copies {
@@ -92,13 +101,13 @@ impl Kept {
         copy
     }
 
-    fn name(&self) -> Name {
+    pub(super) fn name(&self) -> Name {
         (self.summary.digest(), self.extent.begun)
     }
 }
 
 impl Copies {
-    fn ended(&self) -> Option<Ended> {
+    pub(super) fn ended(&self) -> Option<Ended> {
         let (name, ended) = (*self.ended.get())?;
         (self.kept.get().as_ref()?.name() == name).then_some(ended)
     }
@@ -106,10 +115,7 @@ impl Copies {
     pub(super) fn load(store: &Path) -> Result<Self, SnapshotError> {
         Ok(Self {
             kept: Record::load(store.join("kept"))?,
-            ended: Record::load_or_default(
-                store.join("kept-ending"),
-                "the kept files count as those of a killed app",
-            ),
+            ended: ending_in(store),
             promised: Record::load(store.join("promised"))?,
             staged: None,
         })
@@ -163,6 +169,7 @@ impl DirectorySnapshots {
         if let Some(snapshot) = unchanged.filter(|_| !is_crash_safe) {
             extent.finished = extent.finished.min(snapshot.point.ordinal);
         }
+        self.keep_failed_writes(summary.digest(), extent.finished);
         let kept = Kept {
             summary,
             extent,
@@ -212,6 +219,8 @@ impl DirectorySnapshots {
             ended => copy.is_saved |= ended.is_some(),
         }
         copy.is_handed_over = copies.ended() == Some(Ended::HandedOver);
+        copy.is_exact &= copies.ended() != Some(Ended::AtPoint);
+        copy.is_complete = self.failed_writes_of(copy.digest).is_empty();
         Some(copy)
     }
 

@@ -32,7 +32,8 @@ pub struct PointReport {
     pub skips: SkipReport,
     /// The member's signed statement for a restart point, if there is one.
     pub signed: Option<Signed>,
-    /// The member's kept files, and the first acknowledged write that they lack.
+    /// The member's kept files, and the first acknowledged write that follows them, or else the
+    /// first that their app has failed.
     pub kept: Option<(Kept, Option<u64>)>,
 }
 

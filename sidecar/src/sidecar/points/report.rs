@@ -44,6 +44,7 @@ impl Reporter {
         let mut status = status(&of.store.point_state().member(), view);
         (status.can_request, status.crash_safe) = (of.can_request, of.is_crash_safe);
         status.vouches = view.needs_vouchers.then(|| of.differences.lock().vouches());
+        status.failed_writes = of.store.failed_writes();
         status.newest = view.offered.map(|it| peer_snapshot(of.member.0, it));
         let files = self.own_files(of, view, own).await;
         self.record(own.app, files.as_ref());
@@ -73,7 +74,10 @@ impl Reporter {
             let (mut search, ledger, after) =
                 (self.lacking, Arc::clone(&of.ledger), files.finished);
             let count = move || (search.count_after(after, &*ledger), search);
-            (files.lacking_writes, self.lacking) = run_blocking(count).await;
+            let later;
+            (later, self.lacking) = run_blocking(count).await;
+            let failed = of.store.failed_writes_of(view.kept?.digest).len() as u64;
+            files.lacking_writes = later.map(|later| later + failed);
         }
         Some(files)
     }

@@ -15,6 +15,7 @@ mod faults;
 mod health_checks;
 mod kept_app;
 mod lifecycle;
+mod newcomers;
 mod nondeterminism;
 mod orderly_stops;
 mod pauses;

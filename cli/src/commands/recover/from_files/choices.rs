@@ -4,7 +4,7 @@ use byzantine_cli_base::output;
 use byzantine_cli_base::output::{quoted, summary};
 use byzantine_status::{PeerSnapshot, Remedy, Reports, Status};
 
-use super::plan::{halted_files, named, short};
+use super::plan::{failed_outlook, halted_files, named, short};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
 use crate::service::admin::{has_no_directory, serves};
@@ -22,6 +22,8 @@ pub(super) struct Preview {
     pub(super) text: String,
     /// Whether too few replicas have had the same files to rule out a loss.
     pub(super) is_trusted: bool,
+    /// Whether the files are known to lack an acknowledged write.
+    pub(super) loses: bool,
 }
 
 impl<'a> Choices<'a> {
@@ -65,8 +67,10 @@ impl<'a> Choices<'a> {
             "the replicas have stored different data, and none is chosen",
             format!(
                 "run `byz recover{} --from-files --replica I` with the replica to continue from; it \
-                 shows its plan first",
-                self.service
+                 shows its plan first{}",
+                self.service,
+                self.better_choice()
+                    .map_or_default(|advice| format!(". {advice}"))
             ),
         )
     }
@@ -84,9 +88,8 @@ impl<'a> Choices<'a> {
                 named(&serving.collect::<Vec<_>>())
             ),
             format!(
-                "All replicas then continue from the files of replica {chosen}. Its app has executed \
-                 every acknowledged write, but may have stored other values than those that clients \
-                 were shown."
+                "All replicas then continue from the files of replica {chosen}. Its app may have \
+                 stored other values than those that clients were shown."
             ),
             "Files that are not chosen stay in displaced/not-chosen, in each replica's directory \
              or on its app's volume, until you delete them."
@@ -111,8 +114,30 @@ impl<'a> Choices<'a> {
                  faulty, the service continues from a wrong state."
             )
         }));
-        let text = lines.join("\n");
-        Ok(Preview { text, is_trusted })
+        let failed = failed_writes(status);
+        if let Some(first) = failed.first() {
+            lines.push(failed_outlook(*first, Some(failed.len() as u64)));
+            lines.extend(self.better_choice().map(|advice| advice + "."));
+        }
+        Ok(Preview {
+            text: lines.join("\n"),
+            is_trusted,
+            loses: !failed.is_empty(),
+        })
+    }
+
+    /// Names the serving replicas that have failed no acknowledged write, if others have.
+    fn better_choice(&self) -> Option<String> {
+        let serving = self.reports().filter(|status| serves(status));
+        let (whole, lacking): (Vec<_>, Vec<_>) =
+            serving.partition(|status| failed_writes(status).is_empty());
+        let whole: Vec<u8> = whole.iter().map(|status| status.replica).collect();
+        (!whole.is_empty() && !lacking.is_empty()).then(|| {
+            format!(
+                "Prefer {}, where no write is known to be missing",
+                named(&whole)
+            )
+        })
     }
 
     fn check_service(&self) -> Result<(), CliError> {
@@ -232,6 +257,8 @@ impl<'a> Choices<'a> {
         }
         let has_missed = serves(status) && has_missed(status);
         parts.extend(has_missed.then(|| "has not given every certified response".to_owned()));
+        let failed = failed_writes(status).first().filter(|_| serves(status));
+        parts.extend(failed.map(|call| format!("lacks the acknowledged write {call}")));
         parts.join("; ")
     }
 
@@ -252,6 +279,10 @@ pub(super) fn is_certified(statuses: &Reports, call: u64) -> bool {
 
 fn has_missed(status: &Status) -> bool {
     status.points().is_some_and(|it| it.vouches == Some(false))
+}
+
+fn failed_writes(status: &Status) -> &[u64] {
+    status.points().map_or(&[], |points| &points.failed_writes)
 }
 
 fn newest(status: &Status) -> Option<&PeerSnapshot> {
@@ -304,6 +335,22 @@ mod tests {
             replica 2: serves; snapshot a after call 8, the same as on replica 0\n  \
             replica 3: has halted, and lacks the acknowledged write 6";
         assert_eq!(Choices::new(&statuses("aba!"), "").list(), expected);
+    }
+
+    #[test]
+    fn a_replica_that_has_failed_a_write_is_chosen_only_at_a_named_loss() {
+        let mut answers = answers("abcd");
+        for status in answers.iter_mut().flatten().take(3) {
+            let points = status.directory.as_mut().unwrap().points.as_mut().unwrap();
+            points.failed_writes = vec![3 + u64::from(status.replica)];
+        }
+        let statuses = Reports::of_addresses(answers);
+        let choices = Choices::new(&statuses, "");
+        let [lacking, whole] = [0, 3].map(|replica| choices.preview(replica).unwrap());
+        assert!(lacking.loses && !whole.loses && !whole.text.contains("ARE LOST"));
+        for words in ["failed call 3", "ARE LOST (1 in all)", "Prefer replica 3,"] {
+            assert!(lacking.text.contains(words), "{}", lacking.text);
+        }
     }
 
     #[test]

@@ -53,6 +53,10 @@ pub(super) async fn choose(
     let preview = Choices::new(statuses, choice.service).preview(chosen)?;
     let consent = arguments.consent;
     output::print(&preview.text);
+    if preview.loses && !consent.accept_loss {
+        let next = "choose another replica; to give up these writes, add --accept-loss";
+        return Err(failure("nothing is stopped", next));
+    }
     if preview.is_trusted && !consent.accept_loss {
         let next = "to continue although a loss cannot be ruled out, add --accept-loss";
         return Err(failure("nothing is stopped", next));

@@ -201,7 +201,7 @@ impl Choice<'_> {
             may_lose: chosen.may_lose,
             loses,
             finished: chosen.finished,
-            lacks_write: holders.iter().any(|it| it.lacks.is_some()),
+            lacks_write: holders.iter().any(|copy| copy.lacks > Some(copy.finished)),
             only: None,
         })
     }
@@ -470,6 +470,12 @@ fn outlook(chosen: &ChosenCopy, holders: &[&KeptFiles]) -> (String, bool) {
             let text = "No acknowledged write is lost. Keys, policy and epoch stay.";
             return (text.to_owned(), false);
         }
+        Some(KeptFiles {
+            lacks: Some(write),
+            lacking_writes,
+            finished,
+            ..
+        }) if write <= finished => return (failed_outlook(*write, *lacking_writes), true),
         Some(it)
             if it.begun.is_none() || (it.begun == it.lacks && it.lacking_writes == Some(1)) =>
         {
@@ -497,6 +503,16 @@ fn outlook(chosen: &ChosenCopy, holders: &[&KeptFiles]) -> (String, bool) {
     (
         format!("No loss is known, but one cannot be ruled out: {doubt}."),
         false,
+    )
+}
+
+/// The loss with the files of an app that has failed so many acknowledged writes, from `first` on.
+pub(super) fn failed_outlook(first: u64, count: Option<u64>) -> String {
+    let count = count.map(|count| format!(" ({count} in all)"));
+    format!(
+        "The app has failed call {first}, which other replicas have acknowledged. Such writes ARE \
+         LOST{}, although clients hold proofs.",
+        count.unwrap_or_default()
     )
 }
 

@@ -84,6 +84,20 @@ fn the_plan_shows_every_copy_and_who_agrees() {
 }
 
 #[test]
+fn a_copy_whose_app_has_failed_a_write_ranks_last_and_names_it() {
+    let mut copies = copies("abcd");
+    for (copy, write) in copies.iter_mut().zip(2..5) {
+        (copy["lacks"], copy["lackingWrites"]) = (json!(write), json!(1));
+    }
+    assert_eq!(plan(&ANY, &copies).unwrap().holders, [3]);
+    let replica = Some(0);
+    let lacking = plan(&Choice { replica, ..ANY }, &copies).unwrap();
+    assert!(lacking.loses && lacking.outlook.contains("failed call 2"));
+    // The approval does not cover writes that are acknowledged later.
+    assert_eq!(lacking.order(), order('a', 5, false));
+}
+
+#[test]
 fn the_options_choose_which_replica_is_trusted() {
     let (without, named) = (&[0, 1][..], Some(digest('d')));
     for (choice, trusted) in [
