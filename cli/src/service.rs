@@ -11,4 +11,5 @@ pub(crate) mod lost_files;
 pub(crate) mod membership;
 pub(crate) mod outbound_advice;
 pub(crate) mod projects;
+pub(crate) mod randomness;
 pub(crate) mod target;

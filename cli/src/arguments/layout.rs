@@ -257,6 +257,7 @@ const RECOVER: Layout = Layout {
     ],
     sections: &[
         ("Survivors", "without"),
+        ("After a loss", "accept-repeated-randomness"),
         ("With --from-files", "replica digest timeout config"),
         ("Kubernetes", "context kubeconfig image scratch-on-nodes"),
     ],

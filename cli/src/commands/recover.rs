@@ -27,6 +27,7 @@ use crate::client::epochs::acceptance;
 use crate::error::CliError;
 use crate::kubernetes::kubectl::Kubectl;
 use crate::kubernetes::kubectl::resource::resource_name_or;
+use crate::service::randomness::Replayed;
 use crate::service::target::pod_words;
 
 /// Arguments of `byz recover`.
@@ -40,6 +41,9 @@ may be lost, and changes nothing without your consent. The survivors' data is se
 If it is interrupted, run it again.
 
 With --backup it creates the service from a file of `byz online-backup`, also in a new epoch.
+
+After a loss, the replay of an app can give new requests the random numbers of lost ones. A Directory
+app of behavior version 9 restarts with new ones; the others need --accept-repeated-randomness.
 
 Clients refuse the new epoch until they accept the printed digest with `byz policy`.
 
@@ -142,7 +146,7 @@ pub(crate) async fn execute(arguments: &RecoverArguments) -> Result<ExitCode, Cl
         #[cfg(not(target_os = "linux"))]
         Some(_) => return Err(CliError::NeedsLinux),
     };
-    print_next_steps(&recovered.digest, None, recovered.may_lose);
+    print_next_steps(&recovered.digest, None, recovered.repeating);
     output::print(format_args!(
         "A client that has kubectl can write `{}` in place of URL.",
         pod_words(name, &arguments.kubectl).trim_start()
@@ -179,7 +183,7 @@ fn print_outcall_risk(upstreams: &[String], may_lose: bool) {
 }
 
 /// What is left to do once the replicas are installed, for `epoch` if it is known here.
-fn print_next_steps(digest: &impl Display, epoch: Option<u64>, may_lose: bool) {
+fn print_next_steps(digest: &impl Display, epoch: Option<u64>, repeating: Option<Replayed>) {
     output::print(format_args!(
         "Give clients the digest, by a way that they trust. Each of them runs:\n  byz policy URL \
          --policy FILE --accept-recovery {digest}"
@@ -191,12 +195,14 @@ fn print_next_steps(digest: &impl Display, epoch: Option<u64>, may_lose: bool) {
             lines.trim_end().replace('\n', "\n  ")
         ));
     }
-    if may_lose {
-        output::print(
-            "A new request can get the random numbers of a lost one. If the app is stateless or has \
-             snapshots, rotate the secret before clients return: raise \
-             spec.app.secretGeneration or --secret-generation, and under `byz run` add --switch. \
-             Otherwise revoke what the lost requests issued.",
-        );
-    }
+    repeating.into_iter().for_each(Replayed::remind);
+}
+
+/// The app, if it can give out the random numbers of requests that `plan` loses.
+#[cfg(target_os = "linux")]
+fn repeating(
+    app: Option<Replayed>,
+    plan: &byzantine_maintenance::recover::Plan,
+) -> Option<Replayed> {
+    app.filter(|_| plan.may_lose() && !plan.renews_randomness())
 }

@@ -16,6 +16,7 @@ use crate::kubernetes::volumes::catalog::{Catalog, Folder, RESOURCE_FILE};
 use crate::kubernetes::volumes::leftovers::check_empty;
 use crate::kubernetes::volumes::original::Original;
 use crate::kubernetes::volumes::restore::{Restore, relocated};
+use crate::service::randomness::{RandomnessConsent, Replayed};
 use crate::service::target::{data_words, pod_words, spaced};
 use crate::signals::Interruptions;
 
@@ -27,6 +28,8 @@ const AGE_HEADER: [u8; 22] = *b"age-encryption.org/v1\n";
 #[command(after_help = "\
 The service keeps its name, keys and policy, in any namespace. The namespace must exist and hold
 nothing of the service. The original must never run again. Needs kubectl.
+After a rollback, a Memory or Directory app can give new requests the random numbers of lost ones,
+which needs --accept-repeated-randomness.
 A file of `byz online-backup` is restored with `byz recover --backup`.
 
 Without -n, it names the namespace of the kubectl context and asks; a script must give -n.
@@ -42,6 +45,8 @@ pub(crate) struct RestoreArguments {
     /// Restore although the service ran on after the backup, and lose what it did since
     #[arg(long)]
     accept_rollback: bool,
+    #[command(flatten)]
+    randomness: RandomnessConsent,
     /// The sidecar image that copies the volumes [default: the service's]
     #[arg(long)]
     image: Option<String>,
@@ -65,6 +70,9 @@ pub(crate) async fn execute(arguments: RestoreArguments) -> Result<ExitCode, Cli
             "add --accept-rollback if the service cannot be recovered otherwise",
         ));
     }
+    // The option also covers an original that has run on without the backup's knowledge.
+    let repeating = Replayed::of_resource(&resource).filter(|_| arguments.accept_rollback);
+    arguments.randomness.check(repeating, false, "this again")?;
     check_empty(kubectl, &catalog).await?;
     let check_original = || Original::check(kubectl, &catalog, arguments.accept_rollback);
     check_original().await?;
@@ -88,6 +96,7 @@ pub(crate) async fn execute(arguments: RestoreArguments) -> Result<ExitCode, Cli
         kubectl.confirmed_namespace(),
         catalog.time
     ));
+    repeating.into_iter().for_each(Replayed::remind);
     Ok(ExitCode::SUCCESS)
 }
 

@@ -260,7 +260,7 @@ fn identities_of_other_types_are_skipped() {
 fn a_backup_is_restored_into_the_directory_behind_a_link() {
     let (cluster, _) = cluster();
     let line = "recover --data link --backup directory.age --identity identity \
-                --policy directory.policy --accept-loss";
+                --policy directory.policy --accept-loss --accept-repeated-randomness";
     std::os::unix::fs::symlink("disk", cluster.path("link")).unwrap();
     cluster.check(line, 1, "link is a link to nothing");
     fs::create_dir(cluster.path("disk")).unwrap();
@@ -272,10 +272,20 @@ fn a_backup_is_restored_into_the_directory_behind_a_link() {
 }
 
 #[test]
-fn a_restore_removes_what_a_killed_one_has_left_and_nothing_else() {
+fn a_restore_that_can_repeat_random_numbers_needs_a_consent_of_its_own() {
     let (cluster, _) = cluster();
     let line = "recover --data disk --backup directory.age --identity identity \
                 --policy directory.policy --accept-loss";
+    cluster.check(line, 1, "can get the random numbers of lost ones");
+    let again = "recover --data disk --accept-loss --accept-repeated-randomness";
+    cluster.check(again, 0, "--secret-generation");
+}
+
+#[test]
+fn a_restore_removes_what_a_killed_one_has_left_and_nothing_else() {
+    let (cluster, _) = cluster();
+    let line = "recover --data disk --backup directory.age --identity identity \
+                --policy directory.policy --accept-loss --accept-repeated-randomness";
     for directory in ["lost+found", "replica-0/keys", ".restoring/installed"] {
         fs::create_dir_all(cluster.path("disk").join(directory)).unwrap();
     }

@@ -153,6 +153,8 @@ features! {
     StartupHealth: 9, Adoptable;
     /// The pause of a switch is a restart point, so a `Directory` app resumes from an aborted one without a replay.
     PausePoints: 9, Adoptable;
+    /// After a recovery, a `Directory` app restarts with new random numbers.
+    FreshRandomness: 9, Adoptable;
     /// The wall clock has microseconds.
     MicrosecondClock: 9, Library;
     /// Connections to other services fail, unless `spec.outbound.direct` is `Allow`.

@@ -108,6 +108,13 @@ impl Secret {
         Self::new(self.derive(b"byzantine-version", &Sha256::digest(label).into()))
     }
 
+    /// The secret for the starts of an app after the recovery with this digest. With the earlier keys,
+    /// the app would draw the random numbers of lost requests again.
+    #[must_use]
+    pub fn of_recovery(&self, digest: &[u8; 32]) -> Self {
+        Self::new(self.derive(b"byzantine-recovery", digest))
+    }
+
     fn numbered(&self, purpose: &[u8], number: u64) -> Key {
         let mut public = [0; 32];
         public[24..].copy_from_slice(&number.to_be_bytes());

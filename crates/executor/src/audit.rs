@@ -194,6 +194,7 @@ impl Rerun {
     pub fn stop_before(&mut self, batch: &Execution, item: &ExecutionItem) -> Option<RestartPoint> {
         let (_, points) = self.directory.as_mut()?;
         let ordinal = ordinal(item)?;
+        points.expect_recovery(&self.chain);
         let point = points.before(Call {
             ordinal,
             sequence: item.place.sequence,
@@ -209,9 +210,15 @@ impl Rerun {
     /// next start.
     pub fn pass(&mut self, point: RestartPoint) -> Result<(), SidecarError> {
         if let Some((store, points)) = &mut self.directory {
-            store.capture(point)?;
+            if points.is_reused(point) {
+                store.restore()?;
+            } else {
+                store.capture(point)?;
+            }
             store.collect_garbage()?;
             points.count_from(point);
+            let recovery = points.renewals(&self.chain).last;
+            self.app.inputs().follow_recovery(recovery);
         }
         self.started_after = point.ordinal;
         self.app.inputs().start_at(Some(point));

@@ -52,6 +52,8 @@ pub struct Inputs {
     secret: Secret,
     /// Takes the place of `secret` at the starts and stops of a version that began with a snapshot.
     version_secret: Option<Secret>,
+    /// The digest of the last recovery before the app's start, if the key of that start covers it.
+    recovery: Option<Digest>,
     /// Whether the app starts by itself, with the agreed key.
     starts_agreed: bool,
     /// Absent where the app reads the headers.
@@ -90,6 +92,7 @@ impl Inputs {
         Ok(Self {
             secret,
             version_secret,
+            recovery: None,
             starts_agreed: page.is_some() && app.state.kind == StateKind::Memory,
             page,
             outbound: None,
@@ -210,6 +213,7 @@ impl Inputs {
         Self {
             secret,
             version_secret: None,
+            recovery: None,
             starts_agreed: false,
             page: None,
             outbound: None,
@@ -284,10 +288,20 @@ impl Inputs {
     /// Sets what the app finds when it starts at a restart point, or at the first base.
     pub(super) fn start_at(&mut self, point: Option<RestartPoint>) {
         let (time, key) = match point {
-            Some(point) => (point.time, self.starts().restart_key(point.ordinal)),
+            Some(point) => {
+                let renewed =
+                    (self.recovery).map(|digest| self.starts().of_recovery(digest.as_bytes()));
+                let secret = renewed.as_ref().unwrap_or(self.starts());
+                (point.time, secret.restart_key(point.ordinal))
+            }
             None => (self.first_start, self.starts().start_key()),
         };
         self.set_start(time, key);
+    }
+
+    /// Rule 107: lets the keys of the next starts at restart points cover this recovery.
+    pub(super) const fn follow_recovery(&mut self, digest: Option<Digest>) {
+        self.recovery = digest;
     }
 
     /// Rule 48: uses the keys of a version for starts, or else those of the service. Returns whether

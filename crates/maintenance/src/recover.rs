@@ -36,6 +36,7 @@ use byzantine_store::behavior_record;
 pub use error::RecoveryError;
 pub use install::{abandon, complete, is_prepared, prepare};
 pub use plan::Plan;
+pub(crate) use plan::renews_randomness;
 pub use pod::Pod;
 pub use report::{MAX_REPORT_BYTES, Report};
 pub use survivor::Survivor;

@@ -1,5 +1,5 @@
-//! Finds the next restart point of any kind: one that the members request, the pause of a switch, or
-//! one that [`RestartSchedule`] places by the number of calls.
+//! Finds the next restart point of any kind: one that the members request, the pause of a switch, one
+//! after a recovery, or one that [`RestartSchedule`] places by the number of calls.
 //!
 //! The executor learns the order from the batches that it runs, and otherwise from the ledger. An
 //! idle point has the time of the call before it, because the next one may not exist yet.
@@ -48,6 +48,9 @@ pub enum PointCause {
     Adoption(Digest),
     /// The service has paused for a switch.
     Pause,
+    /// The next call is the first after a recovery. If this is the call of the previous point, there is
+    /// no new one: the app only starts there again.
+    Recovery,
 }
 
 /// Finds the next restart point from the committed order alone. Any call may
@@ -61,6 +64,8 @@ pub struct PointFinder {
     requested: Option<(RestartPlace, PointCause)>,
     /// The first pause that follows a call after the previous point.
     pause: Option<RestartPlace>,
+    /// The last sequence that the next recovery has kept or carried.
+    recovered: Option<Sequence>,
 }
 
 impl PointFinder {
@@ -74,6 +79,7 @@ impl PointFinder {
             last_app_call: origin,
             requested: None,
             pause: None,
+            recovered: None,
         }
     }
 
@@ -104,9 +110,20 @@ impl PointFinder {
     pub const fn begin_after(&mut self, call: u64) -> bool {
         let is_new = self.schedule.begin_after(call);
         if is_new {
-            self.count_from(self.last_point);
+            self.start_over();
         }
         is_new
+    }
+
+    /// Rule 107: puts a point before the first call after this sequence. Call it before each
+    /// [`Self::observe`].
+    pub const fn renew_after(&mut self, sequence: Option<Sequence>) {
+        self.recovered = sequence;
+    }
+
+    /// Forgets the observed calls, and counts from the previous point again.
+    pub const fn start_over(&mut self) {
+        self.count_from(self.last_point);
     }
 
     /// The scheduled points.
@@ -135,7 +152,7 @@ impl PointFinder {
     }
 
     /// The next point, once it is known. Of two after the same call, the requested one counts, and
-    /// a pause replaces only a forced one.
+    /// a pause replaces only a forced one, such as that of a recovery.
     pub fn point(&self) -> Option<(RestartPlace, PointCause)> {
         let scheduled = self.schedule.point().filter(|it| it.ordinal <= self.seen);
         self.certain_pause()
@@ -175,6 +192,12 @@ impl PointFinder {
         let times = times.into();
         self.observe_calls(sequence, times, &calls);
         while let Some(ordinal) = self.needed_call().filter(|it| calls.contains(it)) {
+            if self.follows_recovery(sequence, ordinal) {
+                let (last, time) = (ordinal - 1, times.of(ordinal).millis());
+                let place = RestartPlace::new(last, sequence.previous(), time);
+                self.requested = Some((place, PointCause::Recovery));
+                return;
+            }
             self.seen = ordinal;
             let place = RestartPlace::after_request(ordinal, (sequence, times, &calls));
             let cause = match request(ordinal) {
@@ -210,11 +233,25 @@ impl PointFinder {
 
     /// The pause, once no other point can precede it.
     fn certain_pause(&self) -> Option<(RestartPlace, PointCause)> {
-        let (pause, requested) = (self.pause?, self.requested.map(|(place, _)| place.ordinal));
+        let pause = self.pause?;
+        // The point of a recovery is placed only by the next call, so a pause has come before it.
+        let is_later = |(place, cause): (RestartPlace, PointCause)| {
+            place.ordinal > pause.ordinal
+                || (place.ordinal == pause.ordinal && cause == PointCause::Recovery)
+        };
         let is_first = pause.ordinal <= self.seen
             && self.schedule.yields_to_pause_after(pause.ordinal)
-            && requested.is_none_or(|call| call > pause.ordinal);
+            && self.requested.is_none_or(is_later);
         is_first.then_some((pause, PointCause::Pause))
+    }
+
+    /// Rule 107: whether a recovery puts a point before this call. It puts none before the first call,
+    /// and none beside a scheduled point, which replicas may have passed while they were idle.
+    fn follows_recovery(&self, sequence: Sequence, call: u64) -> bool {
+        self.recovered.is_some_and(|last| last < sequence)
+            && call > 1
+            && self.schedule.allows_point_after(call)
+            && (self.schedule.point()).is_none_or(|point| point.ordinal >= call)
     }
 
     /// The requested point, once no scheduled point can precede it. An earlier point would change

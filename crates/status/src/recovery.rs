@@ -30,6 +30,9 @@ pub struct RecoveryPlan {
     pub digest: String,
     /// Whether an acknowledged request may be lost even if the survivors are correct.
     pub may_lose: bool,
+    /// Whether the app restarts with new random numbers before the first new call.
+    #[serde(default)]
+    pub renews_randomness: bool,
     /// The replicas whose data every member needs.
     pub sources: Vec<u8>,
     /// The number of members.

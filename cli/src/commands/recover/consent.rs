@@ -5,6 +5,7 @@ use clap::Args;
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
+use crate::service::randomness::{RandomnessConsent, Replayed};
 
 /// The options that give consent in advance.
 #[derive(Debug, Clone, Copy, Args)]
@@ -15,6 +16,8 @@ pub(super) struct Consent {
     /// Do not ask, even if acknowledged requests may be lost
     #[arg(long)]
     pub(super) accept_loss: bool,
+    #[command(flatten)]
+    randomness: RandomnessConsent,
 }
 
 impl Consent {
@@ -39,12 +42,29 @@ impl Consent {
         Err(failure("the service is not recovered", next))
     }
 
-    /// Runs `check` on another thread, so that the command can notice a signal while it waits for
+    /// The separate consent for a `repeating` app. `again` is how the command is run again.
+    pub(super) fn check_randomness(
+        self,
+        repeating: Option<Replayed>,
+        again: &str,
+    ) -> Result<(), CliError> {
+        let may_ask = !self.yes && !self.accept_loss;
+        self.randomness.check(repeating, may_ask, again)
+    }
+
+    /// Runs both checks on another thread, so that the command can notice a signal while it waits for
     /// the answer.
-    pub(super) async fn obtain(self, may_lose: bool) -> Result<(), CliError> {
+    pub(super) async fn obtain(
+        self,
+        may_lose: bool,
+        repeating: Option<Replayed>,
+    ) -> Result<(), CliError> {
         let (sender, answer) = tokio::sync::oneshot::channel();
         // A blocking task would keep the runtime from shutting down.
-        std::thread::spawn(move || sender.send(self.check(may_lose)));
+        std::thread::spawn(move || {
+            let given = self.check(may_lose);
+            sender.send(given.and_then(|()| self.check_randomness(repeating, "this again")))
+        });
         answer.await.expect("asking does not panic")
     }
 }

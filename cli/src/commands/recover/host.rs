@@ -14,10 +14,11 @@ use byzantine_proof::{Chain, Digest, HttpSettings, Membership, ReplicaId};
 use byzantine_store::configurations::Configurations;
 use clap::{Args, Subcommand};
 
-use super::{print_next_steps, print_outcall_risk};
+use super::{print_next_steps, print_outcall_risk, repeating};
 use crate::client::input::parse_digest;
 use crate::error::{CliError, CommandError};
 use crate::service::membership;
+use crate::service::randomness::{RandomnessConsent, Replayed};
 
 /// For a connection to another member.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -44,6 +45,8 @@ pub(super) enum Step {
         from: Vec<PathBuf>,
         #[command(flatten)]
         app: AppArguments,
+        #[command(flatten)]
+        randomness: RandomnessConsent,
     },
 }
 
@@ -102,7 +105,8 @@ pub(super) fn run(step: &Step) -> Result<(), CliError> {
             decision,
             from,
             app,
-        } => install(decision, from, app),
+            randomness,
+        } => install(decision, from, app, *randomness),
     }
 }
 
@@ -140,7 +144,12 @@ fn plan(decision: &Decision) -> Result<(), CliError> {
     Ok(())
 }
 
-fn install(decision: &Decision, copies: &[PathBuf], app: &AppArguments) -> Result<(), CliError> {
+fn install(
+    decision: &Decision,
+    copies: &[PathBuf],
+    app: &AppArguments,
+    randomness: RandomnessConsent,
+) -> Result<(), CliError> {
     let host = Host::of(&decision.replica)?;
     let (plan, data) = (host.decide(decision)?, &host.config.data);
     if !decision.accept_recovery.contains(&plan.digest()) {
@@ -153,7 +162,9 @@ fn install(decision: &Decision, copies: &[PathBuf], app: &AppArguments) -> Resul
     if host.is_durable() {
         app.check(&plan)?;
     }
+    let repeating = repeating(Replayed::of_config(&host.config), &plan);
     if !recover::is_prepared(&plan, &host.site) {
+        randomness.check(repeating, false, "this again")?;
         let mut survivors: Vec<Survivor> = host.open(data, 0)?.into_iter().collect();
         for (place, copy) in (1..).zip(copies) {
             survivors.push(host.open(copy, place)?.map_err(|why| {
@@ -172,7 +183,7 @@ fn install(decision: &Decision, copies: &[PathBuf], app: &AppArguments) -> Resul
         data.join(plan.aside()).display()
     ));
     let epoch = plan.chain().current().membership().epoch();
-    print_next_steps(&plan.digest(), Some(epoch), plan.may_lose());
+    print_next_steps(&plan.digest(), Some(epoch), repeating);
     let agreed = plan.chain().current().outcalls();
     print_outcall_risk(agreed.map_or(&[], |it| it.upstreams()), plan.may_lose());
     Ok(())

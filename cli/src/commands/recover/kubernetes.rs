@@ -18,6 +18,7 @@ pub(super) use from_survivors::recover_from_survivors;
 
 use super::consent::Consent;
 use crate::kubernetes::kubectl::Kubectl;
+use crate::service::randomness::Replayed;
 
 /// The service to recover, and how.
 #[derive(Clone, Copy)]
@@ -35,12 +36,15 @@ pub(super) struct Task<'a> {
 pub(super) struct Recovered {
     pub(super) digest: String,
     pub(super) may_lose: bool,
+    /// The app, if it can give out the random numbers of lost requests.
+    pub(super) repeating: Option<Replayed>,
     /// The names of the services that the app calls.
     pub(super) upstreams: Vec<String>,
 }
 
 impl Recovered {
-    fn new(digest: String, may_lose: bool, resource: &serde_json::Value) -> Self {
+    /// `renews` says that the app restarts with new random numbers.
+    fn new(digest: String, may_lose: bool, renews: bool, resource: &serde_json::Value) -> Self {
         let listed = resource["spec"]["outbound"]["upstreams"].as_array();
         let names = listed
             .into_iter()
@@ -49,6 +53,7 @@ impl Recovered {
         Self {
             digest,
             may_lose,
+            repeating: Replayed::of_resource(resource).filter(|_| may_lose && !renews),
             upstreams: names.map(str::to_owned).collect(),
         }
     }

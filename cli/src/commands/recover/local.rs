@@ -24,7 +24,7 @@ use byzantine_store::configurations::Configurations;
 use choice::Choice;
 
 use super::host::{read_report, refusal};
-use super::{RecoverArguments, print_next_steps, print_outcall_risk};
+use super::{RecoverArguments, print_next_steps, print_outcall_risk, repeating};
 use crate::error::CliError;
 use crate::kubernetes::kubectl::failure;
 use crate::local::reconfiguration::Local;
@@ -32,12 +32,15 @@ use crate::local::versions::Description;
 use crate::service::data::{self, ServiceRecord};
 use crate::service::error::ServiceError;
 use crate::service::membership;
+use crate::service::randomness::Replayed;
+use crate::service::target::data_words;
 
 /// A stopped service.
 struct Stopped {
     directory: PathBuf,
     service: Service,
     is_durable: bool,
+    replayed: Option<Replayed>,
     apps: AppData,
     /// The number of replicas that there are, or were.
     count: u8,
@@ -64,7 +67,11 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
         stopped.directory.display()
     ));
     let epoch = plan.chain().current().membership().epoch();
-    print_next_steps(&plan.digest(), Some(epoch), plan.may_lose());
+    print_next_steps(
+        &plan.digest(),
+        Some(epoch),
+        repeating(stopped.replayed, &plan),
+    );
     let agreed = plan.chain().current().outcalls();
     print_outcall_risk(agreed.map_or(&[], |it| it.upstreams()), plan.may_lose());
     Ok(())
@@ -110,6 +117,7 @@ impl Stopped {
         Ok(Self {
             service: service.accepting(Configurations::new(&directory).accepted()?),
             is_durable: config.app.state.kind == StateKind::Durable,
+            replayed: Replayed::of_config(&config),
             apps: AppData::of(&directory)?,
             count: u8::try_from(count.into_iter().max().unwrap_or(0)).unwrap_or(u8::MAX),
             directory,
@@ -186,7 +194,7 @@ impl Stopped {
 
     /// A backup is unpacked by now, so the same command would find the directory in use.
     fn ask(&self, arguments: &RecoverArguments, plan: &Plan) -> Result<(), CliError> {
-        match arguments.consent.check(plan.may_lose()) {
+        let given = match arguments.consent.check(plan.may_lose()) {
             Err(_) if arguments.backup.backup.is_some() => Err(failure(
                 "the backup is unpacked, but the service is not recovered",
                 format_args!(
@@ -196,7 +204,10 @@ impl Stopped {
                 ),
             )),
             answer => answer,
-        }
+        };
+        given?;
+        let again = format!("`byz recover{} --accept-loss`", data_words(&self.directory));
+        (arguments.consent).check_randomness(repeating(self.replayed, plan), &again)
     }
 
     /// `byz run` would start the version that it has stored under the label of the recovered one.

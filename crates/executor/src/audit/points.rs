@@ -4,8 +4,9 @@
 use std::ops::RangeInclusive;
 
 use byzantine_consensus::{Sequence, UnixMillis};
+use byzantine_proof::Chain;
 use byzantine_recovery::{
-    LastPoint, Pause, PointFinder, PointRequest, RestartPlace, RestartSchedule,
+    LastPoint, Pause, PointFinder, PointRequest, Renewals, RestartPlace, RestartSchedule,
 };
 use byzantine_store::directory_snapshots::RestartPoint;
 
@@ -28,6 +29,10 @@ pub(super) struct Points {
     /// The latest call. If it follows the next restart point, it must be counted again from that
     /// point.
     latest: Option<Call>,
+    /// The previous point, whether it was taken or skipped.
+    previous: Option<RestartPoint>,
+    /// The next call after it lies after this sequence.
+    passed: Sequence,
 }
 
 impl Points {
@@ -37,6 +42,8 @@ impl Points {
             pauses: Vec::new(),
             skipped: Vec::new(),
             latest: None,
+            previous: None,
+            passed: Sequence(0),
         }
     }
 
@@ -53,6 +60,21 @@ impl Points {
     /// Rule 75: puts the first point exactly after this call.
     pub(super) const fn begin_after(&mut self, call: u64) {
         self.finder.begin_after(call);
+    }
+
+    /// Rule 107: the recoveries before and after the previous point.
+    pub(super) fn renewals(&self, chain: &Chain) -> Renewals {
+        Renewals::around(chain, self.passed)
+    }
+
+    /// Puts a point before the first call after the next recovery. Call it before each call.
+    pub(super) fn expect_recovery(&mut self, chain: &Chain) {
+        self.finder.renew_after(self.renewals(chain).next);
+    }
+
+    /// Whether `point` is the previous one, at which a recovery has the app started again.
+    pub(super) fn is_reused(&self, point: RestartPoint) -> bool {
+        self.previous == Some(point)
     }
 
     /// Whether scheduled points do not wait for idle moments.
@@ -85,13 +107,17 @@ impl Points {
     pub(super) fn count_from(&mut self, point: RestartPoint) {
         self.finder
             .count_from(LastPoint::new(point.ordinal, point.time));
+        let next = (self.latest.as_ref()).filter(|call| call.ordinal > point.ordinal);
+        self.passed = next.map_or(point.sequence, |call| call.sequence.previous());
+        self.previous = Some(point);
         self.show_latest();
     }
 
     fn restart_before(&mut self, call: u64) -> Option<RestartPoint> {
         let finder = self.finder.with_pauses(self.pauses.iter().copied());
         let (place, _) = finder.point().filter(|(it, _)| it.ordinal < call)?;
-        let point = RestartPoint::from(place);
+        let reused = self.previous.filter(|point| point.ordinal == place.ordinal);
+        let point = reused.unwrap_or_else(|| place.into());
         if self.skipped.iter().any(|run| run.contains(&point.ordinal)) {
             self.count_from(point);
             return None;
@@ -212,6 +238,23 @@ mod tests {
             time,
         };
         assert_eq!(points.before_pause(&pause), None);
+    }
+
+    #[test]
+    fn a_recovery_directly_after_a_point_reuses_it() {
+        let mut points = Points::new(100, None);
+        let floor = RestartPoint {
+            sequence: Sequence(3),
+            ordinal: 2,
+            time: 7,
+        };
+        points.count_from(floor);
+        points.finder.renew_after(Some(Sequence(4)));
+        assert_eq!(points.before(call(3, 6, None)), Some(floor));
+        assert!(points.is_reused(floor));
+        points.count_from(floor);
+        assert_eq!(points.passed, Sequence(5));
+        assert_eq!(points.before(call(4, 7, None)), None);
     }
 
     #[test]

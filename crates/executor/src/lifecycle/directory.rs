@@ -96,6 +96,10 @@ pub(crate) const TIMES_WAIT: Duration = Duration::from_secs(5);
 
 const WAITING: &str = "The app's files differ from those of other replicas, which replace them.";
 
+const OLD_RANDOMNESS: &str = "the restart point after the recovery was skipped, so new requests can \
+    get the random numbers of lost ones, such as their tokens. Make the app stop cleanly and run \
+    `byz snapshot`, and revoke what it has issued since the recovery";
+
 /// What the lifecycle has only for a `Directory` app.
 #[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Directory {
@@ -114,6 +118,8 @@ pub(crate) struct Directory {
     pub(super) started_after: u64,
     /// The sequence of the restart point at which the running app started.
     pub(super) started_in: Option<Sequence>,
+    /// The recovery that the key of the running app's start covers.
+    recovery: Option<Digest>,
     /// Whether a write that differs stops a replay.
     pub(super) is_replay_strict: bool,
     /// The call after which the running app's files are compared with the kept files.
@@ -294,6 +300,11 @@ impl Lifecycle {
             self.directory.adopt(digest, point);
             return self.await_snapshot(point.ordinal, point.sequence).await;
         }
+        if cause == PointCause::Recovery
+            && point.ordinal == self.directory.placement.schedule().origin()
+        {
+            return self.start_anew(point);
+        }
         match self.directory.approach(point, &self.health).await {
             PointStep::Skipped => return,
             PointStep::Restore => return self.forget_state(),
@@ -310,6 +321,18 @@ impl Lifecycle {
                 self.offer_files().await;
             }
             _ => self.forget_state(),
+        }
+    }
+
+    /// Rule 107: has the app started again from the snapshot of the previous point, with the key that
+    /// follows the recovery before `point`. It has had no call since, so it has nothing to save.
+    fn start_anew(&mut self, point: RestartPoint) {
+        self.directory.placement.reuse_for(point);
+        if self.directory.started_after == point.ordinal {
+            self.replayer.observe(Event::Stopped);
+            self.forget_state();
+        } else {
+            self.directory.warn_of_old_randomness();
         }
     }
 
@@ -646,6 +669,9 @@ impl Lifecycle {
             copy.is_outvoted = false;
         }
         directory.compare_after = directory.store.point_state().member().compare_after(kept);
+        directory.recovery = directory.placement.renewals().last;
+        directory.store.withdraw_warning(Topic::Randomness);
+        self.app.inputs().follow_recovery(directory.recovery);
         self.app.inputs().start_at(point);
         let instance = self.launch(stopped);
         let began = tokio::time::Instant::now();
@@ -702,6 +728,7 @@ impl Directory {
             ),
             started_after: 0,
             started_in: None,
+            recovery: None,
             is_replay_strict,
             compare_after: None,
             captured: None,
@@ -741,6 +768,11 @@ impl Directory {
         self.placement.schedule().admits(batch, call)
             && self.placement.finder().is_clear_through(call - 1)
             && !self.is_check_due(call - 1)
+            && self
+                .placement
+                .renewals()
+                .next
+                .is_none_or(|end| batch <= end)
     }
 
     /// Whether the end of `sequence`, with `calls` calls executed, lies between the running app's
@@ -957,7 +989,16 @@ impl Directory {
         }
         self.request_snapshot();
         self.count_from(Some(point));
+        self.warn_of_old_randomness();
         PointStep::Skipped
+    }
+
+    /// Warns if the running app has passed a recovery without a restart.
+    fn warn_of_old_randomness(&self) {
+        if self.placement.renewals().last != self.recovery {
+            self.store
+                .warn(Topic::Randomness, OLD_RANDOMNESS.to_owned());
+        }
     }
 
     /// Rule 83: waits until it is decided whether the members skip `point`. A replica that has

@@ -15,7 +15,8 @@ use byzantine_consensus::{Execution, Sequence};
 use byzantine_proof::{Chain, Digest};
 use byzantine_recovery::directory::Event;
 use byzantine_recovery::{
-    LastPoint, Pause, PointCause, PointFinder, PointRequest, RestartPlace, RestartSchedule,
+    LastPoint, Pause, PointCause, PointFinder, PointRequest, Renewals, RestartPlace,
+    RestartSchedule,
 };
 use byzantine_store::directory_snapshots::{DirectorySnapshots, RestartPoint};
 use byzantine_store::ledger::{History, call_range};
@@ -42,6 +43,10 @@ pub(super) struct Placement {
     quiet_time: Duration,
     /// The agreed time of the app's first start.
     first_start: u64,
+    /// The next call after the previous point lies after this sequence.
+    passed: Sequence,
+    /// The last call that a recovery has followed directly, with the sequence before the next call.
+    renewed: Option<(u64, Sequence)>,
     due: watch::Sender<Option<DuePoint>>,
 }
 
@@ -62,6 +67,8 @@ impl Placement {
             store,
             quiet_time: config.quiet_time,
             first_start,
+            passed: Sequence(0),
+            renewed: None,
             due,
         }
     }
@@ -87,7 +94,24 @@ impl Placement {
     pub(super) fn count_from(&mut self, point: Option<RestartPoint>) {
         let last = point.map(|it| LastPoint::new(it.ordinal, it.time));
         self.finder.count_from(last.unwrap_or_default());
+        let renewed = (self.renewed).filter(|(call, _)| *call == self.schedule().origin());
+        let passed = renewed.map(|(_, sequence)| sequence);
+        self.passed = passed
+            .or(point.map(|point| point.sequence))
+            .unwrap_or_default();
         self.announce();
+    }
+
+    /// Rule 107: the recoveries before and after the previous point.
+    pub(super) fn renewals(&self) -> Renewals {
+        Renewals::around(&self.chain.borrow(), self.passed)
+    }
+
+    /// Rule 107: lets the previous point stand for `point`, which a recovery has put after the same call.
+    pub(super) const fn reuse_for(&mut self, point: RestartPoint) {
+        self.renewed = Some((point.ordinal, point.sequence));
+        self.passed = point.sequence;
+        self.finder.start_over();
     }
 
     /// Puts the first point after this call.
@@ -98,7 +122,11 @@ impl Placement {
     }
 
     pub(super) fn observe(&mut self, execution: &Execution) {
-        show(&mut self.finder, execution, &self.chain.borrow());
+        show(
+            &mut self.finder,
+            execution,
+            (&self.chain.borrow(), self.passed),
+        );
         self.post();
     }
 
@@ -144,9 +172,9 @@ impl Placement {
     pub(super) async fn find(&mut self) -> Result<Option<(RestartPoint, PointCause)>, LedgerError> {
         if self.finder().point().is_none() {
             let (history, mut finder) = (Arc::clone(&self.history), self.finder());
-            let chain = self.chain.clone();
+            let (chain, passed) = (self.chain.clone(), self.passed);
             let read = move || {
-                read_requests(&*history, &chain, &mut finder)?;
+                read_requests(&*history, (&chain, passed), &mut finder)?;
                 read_on(&*history, finder)
             };
             self.finder = run_blocking(read).await?;
@@ -216,11 +244,12 @@ impl Placement {
     }
 }
 
-fn show(finder: &mut PointFinder, batch: &Execution, chain: &Chain) {
+fn show(finder: &mut PointFinder, batch: &Execution, (chain, passed): (&Chain, Sequence)) {
     let Some(calls) = call_range(batch) else {
         return;
     };
     let mut items = batch.items.iter();
+    finder.renew_after(Renewals::around(chain, passed).next);
     finder.observe(calls, |call| {
         let item = items.find(|it| ordinal(it) == Some(call))?;
         for_sidecars(item, chain)
@@ -230,7 +259,7 @@ fn show(finder: &mut PointFinder, batch: &Execution, chain: &Chain) {
 /// Feeds `finder` the calls from the history, up to the next restart point.
 fn read_requests(
     history: &dyn History,
-    chain: &watch::Receiver<Chain>,
+    (chain, passed): (&watch::Receiver<Chain>, Sequence),
     finder: &mut PointFinder,
 ) -> Result<(), LedgerError> {
     let Some(first) = finder.needed_call() else {
@@ -243,7 +272,7 @@ fn read_requests(
         next = last.sequence.next();
         for batch in &batches {
             finder.skip_to(batch.items.iter().find_map(ordinal).unwrap_or_default());
-            show(finder, batch, &chain.borrow());
+            show(finder, batch, (&chain.borrow(), passed));
         }
     }
     Ok(())

@@ -28,6 +28,7 @@ use super::error::{failed, invalid, refused};
 use super::format::{Description, Reader, Record};
 use super::rebuild::{Extent, Point};
 use super::{BackupError, Result};
+use crate::recover::renews_randomness;
 
 /// More than a `Directory` app has roots.
 const MAX_TREES: usize = 256;
@@ -58,6 +59,8 @@ pub struct Unpacked {
     pub kept_files: Option<u64>,
     /// Present if those files are an uncertified snapshot.
     pub uncertified: Option<UncertifiedSnapshot>,
+    /// Whether a recovery from it restarts the app with new random numbers.
+    pub renews_randomness: bool,
 }
 
 /// The snapshot of a verified backup.
@@ -251,6 +254,7 @@ impl Target<'_> {
             tree: ledger.head(),
             horizon: ledger.horizon(),
             first_bodies,
+            renews_randomness: renews_randomness(state, self.chain.current(), end.ordinal),
             snapshot: point.map(snapshot).transpose()?,
             kept_files: kept.map(|(finished, _)| finished),
             uncertified: (kept.filter(|(_, is_snapshot)| *is_snapshot))

@@ -7,10 +7,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use byzantine_base::config::StateKind;
+use byzantine_behavior::Feature;
 use byzantine_consensus::limits::WINDOW;
 use byzantine_consensus::{Carried, Ending, LedgerState, Members, Obstacle, Record};
 use byzantine_proof::{
-    Chain, ChainError, Checkpoint, Digest, Member, Membership, Reconfiguration, Recovery, ReplicaId,
+    Chain, ChainError, Checkpoint, Configuration, Digest, Member, Membership, Reconfiguration,
+    Recovery, ReplicaId,
 };
 use byzantine_recovery::Floor;
 use byzantine_store::ledger_copy::verifier;
@@ -134,6 +136,11 @@ impl Plan {
         !self.risks.is_empty()
     }
 
+    /// Whether the app restarts with new random numbers before the first new call.
+    pub fn renews_randomness(&self) -> bool {
+        renews_randomness(self.state, self.chain.current(), self.end.ordinal)
+    }
+
     /// The name of the directory to which a replica's old files are moved.
     pub fn aside(&self) -> String {
         format!("before-recovery-{:.16}", self.digest().to_string())
@@ -199,6 +206,12 @@ impl fmt::Display for Plan {
         }
         write!(out, "digest {}", self.digest())
     }
+}
+
+/// Rule 107: whether a recovery of this configuration, after so many calls, restarts the app with new
+/// random numbers. Before the first call there is no restart point.
+pub(crate) fn renews_randomness(state: StateKind, of: &Configuration, calls: u64) -> bool {
+    state == StateKind::Directory && of.http().has(Feature::FreshRandomness) && calls > 0
 }
 
 fn check_secrets(reports: &[Report]) -> Result<()> {

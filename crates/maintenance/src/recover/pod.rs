@@ -70,6 +70,7 @@ impl Pod {
         summary.text = plan.to_string();
         summary.digest = plan.digest().to_string();
         summary.may_lose = plan.may_lose();
+        summary.renews_randomness = plan.renews_randomness();
         summary.sources = plan.sources.iter().map(|(id, _)| id.0).collect();
         summary.members = next.membership().n();
         summary.configuration = next.number();

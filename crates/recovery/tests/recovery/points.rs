@@ -183,6 +183,31 @@ fn of_two_points_after_one_call_the_requested_one_counts() {
 }
 
 #[test]
+fn a_point_precedes_the_first_call_after_a_recovery_unless_a_scheduled_one_does() {
+    let first = |mut finder: PointFinder, text| {
+        finder.renew_after(Some(Sequence(2)));
+        points(finder, text).first().copied()
+    };
+    let recovery = PointCause::Recovery;
+    assert_eq!(first(finder(9, 9), ".|..|"), None);
+    assert_eq!(first(finder(9, 9), ".|..||d."), Some((3, 3, 4, recovery)));
+    assert_eq!(first(finder(2, 9), ".|..|."), Some((3, 2, 3, recovery)));
+    assert_eq!(first(finder(2, 9), ".|..||."), Some((3, 2, 2, SCHEDULE)));
+    assert_eq!(first(finder(3, 3), ".|..|."), Some((3, 2, 3, SCHEDULE)));
+}
+
+#[test]
+fn a_pause_between_a_recovery_and_the_next_call_is_the_point() {
+    let pause = RestartPlace::new(2, Sequence(3), UnixMillis(3 * STEP));
+    let (log, mut finder) = (Log::new("..||||."), finder(9, 9));
+    finder.renew_after(Some(Sequence(1)));
+    (1..=5).for_each(|sequence| log.show(&mut finder, sequence));
+    assert_eq!(finder.point().unwrap().1, PointCause::Recovery);
+    let paused = finder.with_pauses([pause]);
+    assert_eq!(paused.point(), Some((pause, PointCause::Pause)));
+}
+
+#[test]
 fn a_scheduled_point_fulfils_the_votes_of_a_later_request() {
     assert_eq!(points(finder(3, 3), "...d"), [(3, 0, 1, SCHEDULE)]);
     assert_eq!(points(finder(3, 9), "...||d"), [(3, 1, 1, SCHEDULE)]);

@@ -27,6 +27,8 @@ pub enum Topic {
     ReaderVotes,
     /// This replica's files could not be saved when the members adopted other files.
     Unchosen,
+    /// The app still has the random numbers from before a recovery.
+    Randomness,
 }
 
 #[derive(Default)]

@@ -39,7 +39,8 @@ fn restore_in_two_steps(service: &Service, mut words: Vec<&str>) -> Ran {
     ]);
     assert!(early.errors.contains("byz recover"), "{early:?}");
     let (_, hint) = refused.errors.rsplit_once("next:").unwrap();
-    byz(hint.split('`').nth(1).unwrap().split(' ').skip(1))
+    let advised = hint.split('`').nth(1).unwrap().split(' ').skip(1);
+    byz(advised.chain(["--accept-repeated-randomness"]))
 }
 
 /// Backs up a replica, deletes the whole data directory, and starts the service from the backup.
@@ -57,7 +58,7 @@ async fn destroy_and_restore(service: &mut Service, is_direct: bool) -> Digest {
         .into_iter()
         .zip(&paths);
     let options = options.flat_map(|(option, path)| [option, path.to_str().unwrap()]);
-    let words: Vec<_> = ["recover", "--accept-loss"]
+    let words: Vec<_> = ["recover", "--accept-loss", "--accept-repeated-randomness"]
         .into_iter()
         .chain(options)
         .collect();

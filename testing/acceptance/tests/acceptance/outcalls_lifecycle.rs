@@ -107,7 +107,12 @@ async fn no_restart_switch_audit_or_restore_repeats_an_outcall() {
     fs::remove_dir_all(service.data()).unwrap();
     let identity = backups::identity();
     let source = ["--backup", text(&backup), "--identity", text(&identity)];
-    let options = ["--accept-loss", "--policy", text(&policy)];
+    let options = [
+        "--accept-loss",
+        "--accept-repeated-randomness",
+        "--policy",
+        text(&policy),
+    ];
     let restored = recovery::recover(&service, &[&source[..], &options].concat());
     says(&restored, 0, "a retry repeats them");
     says(&run(&payer, &service, &bare), 2, "start with -f");

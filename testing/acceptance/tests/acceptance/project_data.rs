@@ -260,7 +260,9 @@ async fn restore(service: &mut Service) -> byzantine_proof::Digest {
     let options = files
         .into_iter()
         .flat_map(|(option, path)| [option, text(path)]);
-    let options: Vec<_> = options.chain(["--accept-loss"]).collect();
+    let options: Vec<_> = options
+        .chain(["--accept-loss", "--accept-repeated-randomness"])
+        .collect();
     digest(&recover(service, &options))
 }
 

@@ -197,7 +197,7 @@ async fn with_three_destroyed_a_client_learns_which_receipt_survived() {
     let unaccepted = recover(&service, &["--yes"]);
     says(&unaccepted, 1, &["MAY BE LOST", "add --accept-loss"]);
     let recovered = recover(&service, &["--accept-loss"]);
-    says(&recovered, 0, &["MAY BE LOST", "--secret-generation"]);
+    says(&recovered, 0, &["MAY BE LOST"]);
     says(&recovered, 0, &["# recovery-ended-epoch 0"]);
     service.start().await;
     let fates = ["early: survived", "late: lost", "policy.checkpoint: lost"];

@@ -1,6 +1,7 @@
 //! Replicas that begin without the app's files, as guests or from a backup, and the files that they get.
 
 mod administration;
+mod randomness;
 
 use std::cell::Cell;
 use std::fs;

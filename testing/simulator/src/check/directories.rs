@@ -91,7 +91,7 @@ impl DirectoryChecks {
                 Some(REPAIR_POINT)
             }
             PointCause::Pause => Some(PAUSE_POINT),
-            PointCause::Schedule => None,
+            PointCause::Schedule | PointCause::Recovery => None,
         }
     }
 

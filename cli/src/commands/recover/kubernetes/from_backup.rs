@@ -26,6 +26,7 @@ use crate::kubernetes::volumes::objects::portable;
 use crate::kubernetes::volumes::original::Original;
 use crate::kubernetes::volumes::replica_setup::{self, REPLICA_SETUP_FILE, ReplicaSetup};
 use crate::kubernetes::volumes::restore::{RESTORING, Restore, relocated};
+use crate::service::randomness::Replayed;
 use crate::signals::Interruptions;
 
 /// The keys of a service's first Secret.
@@ -62,7 +63,8 @@ pub(crate) async fn recover_from_backup(
         Original::check(kubectl, &saved.catalog, true).await?;
         kubectl.create(&resource, &["--dry-run=server"]).await?;
         output::print(saved.warning(task));
-        task.consent.obtain(true).await
+        let repeating = Replayed::of_resource(&resource).filter(|_| !unpacked.renews_randomness);
+        task.consent.obtain(true, repeating).await
     };
     interruptions.guard(checks).await?;
 
@@ -84,7 +86,12 @@ pub(crate) async fn recover_from_backup(
         "recovered, and {name} is starting in namespace {}.",
         kubectl.confirmed_namespace()
     ));
-    Ok(Recovered::new(digest, true, &resource))
+    Ok(Recovered::new(
+        digest,
+        true,
+        unpacked.renews_randomness,
+        &resource,
+    ))
 }
 
 impl Saved {

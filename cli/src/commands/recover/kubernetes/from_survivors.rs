@@ -23,6 +23,7 @@ use crate::kubernetes::kubectl::{
 use crate::kubernetes::volumes::copy_pods::CopyPods;
 use crate::kubernetes::volumes::objects::is_being_deleted;
 use crate::kubernetes::volumes::replica_setup::{PENDING_LABEL, ReplicaSetup};
+use crate::service::randomness::Replayed;
 use crate::signals::Interruptions;
 
 /// The prefix of the annotation value with which a recovery stops a service.
@@ -39,6 +40,8 @@ const CLAIMS: &str = "persistentvolumeclaims";
 struct Commitment {
     digest: String,
     may_lose: bool,
+    #[serde(default)]
+    renews_randomness: bool,
     members: usize,
     layout: Layout,
 }
@@ -98,6 +101,7 @@ pub(crate) async fn recover_from_survivors(
     Ok(Recovered::new(
         commitment.digest,
         commitment.may_lose,
+        commitment.renews_randomness,
         &recovery.resource,
     ))
 }
@@ -153,7 +157,11 @@ impl<'a> Recovery<'a> {
         (recovery_pods.start(&mut self.pods, &self.resource, scratch)).await?;
         let decision = recovery_pods.decide().await?;
         output::print(&decision.plan.text);
-        task.consent.obtain(decision.plan.may_lose).await?;
+        let (may_lose, renews_randomness) =
+            (decision.plan.may_lose, decision.plan.renews_randomness);
+        let repeating = Replayed::of_resource(&self.resource);
+        let repeating = repeating.filter(|_| may_lose && !renews_randomness);
+        task.consent.obtain(may_lose, repeating).await?;
         recovery_pods.prepare(&decision).await?;
         if let Some(found) = activity(task, &layout).await? {
             let why = format!("{} was started meanwhile: {found}", task.name);
@@ -161,7 +169,8 @@ impl<'a> Recovery<'a> {
         }
         let commitment = Commitment {
             digest: decision.plan.digest,
-            may_lose: decision.plan.may_lose,
+            may_lose,
+            renews_randomness,
             members: decision.plan.members,
             layout,
         };

@@ -42,6 +42,7 @@ const IDLE: Duration = Duration::from_secs(12);
 const BETWEEN_REPAIRS_SECONDS: i64 = 125;
 
 const ACCEPT_LOSS: &str = "--accept-loss";
+pub(crate) const ACCEPT_RANDOMNESS: &str = "--accept-repeated-randomness";
 
 /// How `byz recover` begins its advice if the others cannot fetch the chosen files.
 const RECONNECT: &str = "next: restore the connection";
@@ -205,7 +206,12 @@ impl World {
             self.count_as_holder(silent);
         }
         self.accept_loss();
-        let ran = self.advised(words, &["--yes", ACCEPT_LOSS]).await?;
+        let mut ran = self.advised(words, &["--yes", ACCEPT_LOSS]).await?;
+        if ran.errors.contains(ACCEPT_RANDOMNESS) {
+            ran = self
+                .advised(words, &[ACCEPT_LOSS, ACCEPT_RANDOMNESS])
+                .await?;
+        }
         if ran.code == Some(0) {
             self.note_accepted(&ran.output);
         }

@@ -103,7 +103,9 @@ async fn a_replica_joins_and_the_service_is_recovered_from_survivors_and_from_a_
     let paths = [service.data(), backup, backups::identity(), policy];
     let options = ["--data", "--backup", "--identity", "--policy"].into_iter();
     let options = (options.zip(&paths)).flat_map(|(name, path)| [name, path.to_str().unwrap()]);
-    let restored = byz(["recover", "--accept-loss"].into_iter().chain(options));
+    let restored = byz(["recover", "--accept-loss", "--accept-repeated-randomness"]
+        .into_iter()
+        .chain(options));
     let digest = recovery::digest(&restored);
     service.start().await;
     let client = service.following(None);

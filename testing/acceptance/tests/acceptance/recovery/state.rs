@@ -177,7 +177,7 @@ async fn a_corrupt_body_that_a_snapshot_covers_does_not_stop_a_recovery() {
     for file in &own {
         fs::write(file, "").unwrap();
     }
-    let recovered = recover(&service, &["--accept-loss"]);
+    let recovered = recover(&service, &["--accept-loss", "--accept-repeated-randomness"]);
     says(&recovered, 0, &["of replica 0 is corrupt or missing"]);
     assert!(!own.iter().any(|it| it.exists()));
     assert_eq!(state_after(&mut service).await["count"], 15);
@@ -213,7 +213,14 @@ async fn a_service_that_is_restored_beside_a_fresh_checkout_has_the_files_that_i
         "--policy",
         &policy,
     ];
-    let restored = recover(&service, &[&options[..], &["--accept-loss"]].concat());
+    let restored = recover(
+        &service,
+        &[
+            &options[..],
+            &["--accept-loss", "--accept-repeated-randomness"],
+        ]
+        .concat(),
+    );
     client.accept_recovery(digest(&restored)).await;
     service.reconfigure(python(&checkout, &[], &["--state", "directory"]));
     for key in ["first", "second"] {

@@ -227,7 +227,11 @@ async fn survivors_whose_logs_conflict_are_refused() {
         &["conflicting certified logs"],
     );
     destroy(&service, &[0]);
-    says(&recover(&service, &["--accept-loss"]), 0, &["MAY BE LOST"]);
+    says(
+        &recover(&service, &["--accept-loss", "--accept-repeated-randomness"]),
+        0,
+        &["MAY BE LOST"],
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

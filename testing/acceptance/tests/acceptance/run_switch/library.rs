@@ -261,6 +261,7 @@ async fn an_export_a_recovery_and_a_backup_follow_the_switch() {
     let [backup, identity, policy] = paths.each_ref().map(|it| it.to_str().unwrap());
     let options = [
         "--accept-loss",
+        "--accept-repeated-randomness",
         "--backup",
         backup,
         "--identity",

@@ -100,12 +100,19 @@ pub(super) async fn restore(service: &mut Service, backup: &Backup) -> Client {
     let own = service.config(unpacked.replica.0);
     fs::rename(plain.join("keys"), own.keys).unwrap();
     fs::rename(plain.join("data"), own.data).unwrap();
-    let plan = recover_all(service);
-    service.spawn();
-    client_of(service, plan.chain().current().membership())
+    recover_all(service)
 }
 
-fn recover_all(service: &Service) -> Plan {
+/// Destroys these replicas, and starts all from the others' data. Returns a client of the new epoch.
+pub(super) async fn recover_without(service: &mut Service, lost: &[u8]) -> Client {
+    service.kill_everything().await;
+    for replica in lost {
+        fs::remove_dir_all(service.replica_directory(*replica)).unwrap();
+    }
+    recover_all(service)
+}
+
+fn recover_all(service: &mut Service) -> Client {
     let known = recover::Service::configured(&service.config(0), service.membership().clone());
     let (known, mut sites) = (known.unwrap(), Vec::new());
     let (mut survivors, mut reports) = (Vec::new(), Vec::new());
@@ -128,5 +135,7 @@ fn recover_all(service: &Service) -> Plan {
     for site in &sites {
         recover::complete(&plan, site).unwrap();
     }
-    plan
+    drop(survivors);
+    service.spawn();
+    client_of(service, plan.chain().current().membership())
 }

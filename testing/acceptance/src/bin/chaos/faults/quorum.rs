@@ -11,6 +11,7 @@ use nix::sys::signal::Signal;
 
 use super::Fault;
 use crate::Checked;
+use crate::administrator::ACCEPT_RANDOMNESS;
 use crate::exercised::Event;
 use crate::schedule::REPLICAS;
 use crate::world::{World, harness};
@@ -47,7 +48,16 @@ pub(super) async fn lose(world: &mut World, fault: &Fault) -> Checked {
 /// Runs `byz recover` with these options, has the clients accept it, and starts the service.
 pub(super) async fn start_recovered(world: &mut World, options: &[&str]) -> Checked {
     let data = world.service.data().display().to_string();
-    let ran = byz([&["recover", "--data", &data], options].concat());
+    let mut ran = byz([&["recover", "--data", &data], options].concat());
+    if ran.errors.contains(ACCEPT_RANDOMNESS) {
+        ran = byz([
+            "recover",
+            "--data",
+            &data,
+            "--accept-loss",
+            ACCEPT_RANDOMNESS,
+        ]);
+    }
     start_after(world, &ran).await
 }
 
