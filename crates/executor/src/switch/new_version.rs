@@ -8,8 +8,10 @@ use byzantine_base::config::StateKind;
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_consensus::Sequence;
 use byzantine_proof::{Digest, Handover};
+use byzantine_store::directory_snapshots::DirectorySnapshots;
 use byzantine_store::snapshots::{Snapshots, Stored};
 use byzantine_store::version_settings::is_conversion;
+use tokio::time::Instant;
 
 use super::{Switching, compare_paths};
 use crate::app::instance::Instance;
@@ -20,7 +22,7 @@ use crate::lifecycle::upload::{Cause, upload};
 use crate::snapshots::take_snapshot;
 use crate::switch_role::{Pause, Reached, Role};
 
-/// How often a version that replays looks for new certified calls.
+/// How often a version that replays looks for new certified calls, or another for a certified handover.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How many differing files a message names.
@@ -245,8 +247,8 @@ impl Candidate<'_> {
         ))
     }
 
-    /// Rule 43: migrates the snapshot at the pause. An existing result is never replaced, because
-    /// an earlier sidecar process may have approved it.
+    /// Rule 43: migrates the snapshot at the pause, preferably a certified one. An existing result is
+    /// never replaced, because an earlier sidecar process may have approved it.
     async fn load(&mut self, source: &Arc<Snapshots>, pause: &Pause) -> Result<Digest, String> {
         let own = self.lifecycle.snapshots();
         if let Some(digest) = own.digest_at(pause.sequence) {
@@ -260,6 +262,13 @@ impl Candidate<'_> {
             source.want(pause.sequence);
             // A timeout only leads to another round.
             let _ = tokio::time::timeout(LONGEST_PAUSE, changes.changed()).await;
+        }
+        // This replica may have been restarted before its own handover got the common times.
+        let deadline = Instant::now() + Duration::from_millis(pause.switch.max_pause_ms / 4);
+        let is_uncertified = |store: &Arc<DirectorySnapshots>| store.certified().is_none();
+        while source.directories().is_some_and(is_uncertified) && Instant::now() < deadline {
+            source.want(pause.sequence);
+            tokio::time::sleep(FOLLOW_INTERVAL).await;
         }
         source.satisfied();
         self.migrate(source, pause.sequence, pause.time).await

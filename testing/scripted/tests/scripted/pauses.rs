@@ -292,6 +292,21 @@ fn modification_times_do_not_block_a_switch() {
 }
 
 #[test]
+fn a_replica_with_another_handover_loads_that_of_the_quorum() {
+    run(async {
+        let mut shop = Shop::open(&["log-2"]).await;
+        assert_eq!(shop.pause("v2", &ALL).await.len(), 2);
+        let (paused, needed) = (shop.configuration(0).await.unwrap(), [0, 1, 2]);
+        shop.0.kill_everything().await;
+        shop.0.reconfigure(json!({"app": {"version": "v2"}}));
+        for replica in needed {
+            shop.0.spawn_replica(replica);
+        }
+        assert_eq!(shop.reached(paused.number() + 1, &needed).await.app(), "v2");
+    });
+}
+
+#[test]
 fn the_members_compare_their_files_after_the_abort() {
     for fault in ["timer", "log-2"] {
         run(async move {

@@ -108,7 +108,7 @@ fn replicas_find_the_same_restart_points_under_a_primary_that_places_them() {
 fn liars_gain_no_restarts_and_no_false_files_on_any_path_of_a_repair() {
     let mut seen = BTreeSet::new();
     // Some paths occur in one run of a hundred. These seeds reach each.
-    for seed in [27, 51, 62, 97, 126, 192, 235, 242, 246, 252, 776] {
+    for seed in [27, 51, 60, 62, 97, 126, 192, 235, 242, 246, 252, 776] {
         let options = Options {
             attack: Some(AttackKind::FalseFiles),
             requests: 12,
