@@ -12,7 +12,8 @@ use byzantine_base::error::SidecarError;
 use byzantine_config::Config;
 
 use crate::directory::{self, VOTE_MARK};
-use crate::record::{may_exist, shared};
+use crate::pins::shared;
+use crate::record::may_exist;
 
 /// The name of both records.
 const RECORD: &str = "behavior";

@@ -10,6 +10,8 @@ use std::path::Path;
 use byzantine_base::config::Behavior;
 use byzantine_base::error::SidecarError;
 use byzantine_behavior::Version;
+
+use super::record::may_exist;
 pub use legacy::allow_reconfiguration;
 pub use raising::allow;
 
@@ -59,8 +61,7 @@ fn parse(named: &[u8]) -> Option<(u32, Behavior)> {
 }
 
 fn has_data(path: &Path) -> bool {
-    let may_exist = |name: &str| path.join(name).try_exists().unwrap_or(true);
-    may_exist(LEDGER) || may_exist(JOURNAL)
+    may_exist(&path.join(LEDGER)) || may_exist(&path.join(JOURNAL))
 }
 
 /// The behavior version that the directory's data was written with; `None` if it has no data.

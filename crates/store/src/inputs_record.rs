@@ -11,7 +11,7 @@ use byzantine_config::{Config, Seal};
 use byzantine_determinism::Secret;
 use byzantine_proof::Digest;
 
-use crate::record::{self, shared};
+use crate::pins::{self, shared};
 
 /// The start time in milliseconds since 1970, beside the secret and beside the keys.
 const START: &str = "start";
@@ -28,7 +28,7 @@ const MAX_RECORD_BYTES: u64 = 128;
 /// Replaces the configuration's start time with the one that counts. Changes nothing on disk.
 pub fn apply(mut config: Config) -> Result<Config, SidecarError> {
     let meaning = "a time in milliseconds since 1970";
-    let start = record::pinned_number(&config, START, MAX_RECORD_BYTES, meaning)?;
+    let start = pins::pinned_number(&config, START, MAX_RECORD_BYTES, meaning)?;
     if let Some((determinism, start)) = config.app.determinism.as_mut().zip(start) {
         determinism.start = start;
     }
@@ -81,14 +81,14 @@ fn fingerprint(secret: &Path) -> Result<String, SidecarError> {
 }
 
 fn read(path: &Path) -> Result<Option<String>, SidecarError> {
-    record::read(path, MAX_RECORD_BYTES)
+    pins::read(path, MAX_RECORD_BYTES)
 }
 
 fn keep(path: &Path, text: &str) -> Result<(), SidecarError> {
     if read(path)?.as_deref() == Some(text) {
         return Ok(());
     }
-    record::write(path, text)
+    pins::write(path, text)
 }
 
 #[cfg(test)]

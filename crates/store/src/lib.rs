@@ -22,6 +22,7 @@ pub mod ledger_archive;
 pub mod ledger_copy;
 pub mod leftovers;
 pub mod orders;
+mod pins;
 pub mod purge;
 pub mod quarantine;
 pub mod reader_record;

@@ -9,7 +9,7 @@ use byzantine_base::config::ConfigError;
 use byzantine_base::error::SidecarError;
 use byzantine_config::{Config, ReaderPaths};
 
-use super::record::{read, write};
+use super::pins::{read, write};
 use super::restart_record::pin_in_version;
 
 /// In a version's store, the fingerprint; in the data directory, the list.

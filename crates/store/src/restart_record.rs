@@ -9,7 +9,8 @@ use byzantine_base::error::SidecarError;
 use byzantine_config::Config;
 
 use super::directory_snapshots::STORE;
-use super::record::{may_exist, pinned_number, read, write};
+use super::pins::{pinned_number, read, write};
+use super::record::may_exist;
 use super::versions::{self, OUTCOMES};
 
 const DEFAULT: &str = StateDirectory::AT_MOST_RECORD;
