@@ -7,7 +7,7 @@
 //! | Module | Part of the life |
 //! |---|---|
 //! | `restart` | Hangs, exits, and restarts by the kubelet or `byz run` |
-//! | `restore` | Rebuilding a `Memory` or `Durable` app |
+//! | `restore`, `served_databases` | Rebuilding a `Memory` or `Durable` app |
 //! | `directory`, `kept_files` | Stopping, restoring and starting a `Directory` app |
 //! | `outvoted`, `voids` | Giving up a state that differs from the others', or has a void write |
 //! | `switch` | Handing over to another app version |
@@ -22,6 +22,7 @@ mod phase;
 mod placement;
 mod restart;
 mod restore;
+pub(crate) mod served_databases;
 pub(crate) mod served_record;
 mod stops;
 pub(crate) mod switch;
@@ -44,11 +45,13 @@ use byzantine_store::versions::IDLE_RECORD;
 use byzantine_submission::Diverged;
 use tokio::time::Instant;
 
+use self::backoff::RebuildBackoff;
 use self::data_marks::DataMarks;
 use self::directory::{Directory, OnlyDirectory};
 use self::idle_record::IdleRecord;
 use self::outvoted::Doubts;
 use self::phase::{Phase, Phases};
+use self::served_databases::ServedDatabases;
 use crate::app::caller::{CallResult, Caller};
 use crate::app::failure::{CallFailure, ReplayError};
 use crate::app::health::Health;
@@ -103,6 +106,8 @@ pub(crate) struct Lifecycle {
     /// Whether a replay that differs can be retried from another starting point. A halt is then not
     /// reported.
     has_other_start: bool,
+    /// When a replay that has met an error is repeated.
+    retries: RebuildBackoff,
     /// An instance that may have executed a void write, and the write's ordinal.
     void_write: Option<(Instance, u64)>,
     /// A write that the next rebuild skips, once the state that includes it is discarded.
@@ -116,6 +121,8 @@ pub(crate) struct Lifecycle {
     distrusts_instance: bool,
     /// The last instance for which the served record was written.
     served: Option<Instance>,
+    /// What the first replay to a `Memory` app must reproduce.
+    served_databases: Option<ServedDatabases>,
 }
 
 impl Lifecycle {
@@ -131,6 +138,7 @@ impl Lifecycle {
         let kind = app.kind();
         assert_eq!(directory.is_some(), kind == StateKind::Directory);
         let lifecycle = Self {
+            served_databases: ServedDatabases::demanded_of(&app),
             app,
             phase: Phases::new(kind),
             health,
@@ -147,6 +155,7 @@ impl Lifecycle {
             rebuilt_from: Sequence(0),
             mismatch: None,
             has_other_start: false,
+            retries: RebuildBackoff::default(),
             void_write: None,
             trial: None,
             hung_since: None,
@@ -385,7 +394,7 @@ impl Lifecycle {
                         if self.is_directory() {
                             self.note_if_serving();
                         }
-                        if self.is_unknown() {
+                        if self.is_unknown() || !self.check_databases().await {
                             continue;
                         }
                         self.health.healthy();
@@ -459,6 +468,7 @@ impl Lifecycle {
             self.pass_idle_points().await;
             self.note_if_serving();
         }
+        self.check_databases().await;
         if changed {
             self.announce_if_up_to_date();
         }
@@ -585,6 +595,10 @@ impl Lifecycle {
             StateKind::Durable => self.reconcile_durable(end).await,
             StateKind::Directory => self.reconcile_directory(end).await,
         }
+        self.check_databases().await;
+        if self.applied().is_some() {
+            self.retries.agrees(Instant::now());
+        }
         self.announce_if_up_to_date();
         self.discard_void_write().await;
         // Replays check for void writes, but an app that lacked no call has had no replay.
@@ -660,6 +674,7 @@ impl Lifecycle {
     /// Begins to track a new instance that has executed the calls up to `applied`.
     fn begin_rebuild(&mut self, instance: Instance, applied: u64) {
         self.rebuilt_from = self.executing;
+        self.retries.cancel();
         self.replayer.start_over(&mut self.health);
         self.phase.run(instance, applied);
     }

@@ -32,7 +32,7 @@ use byzantine_store::ledger::History;
 use byzantine_store::snapshots::{Snapshots, Stored};
 use byzantine_store::versions::LEFT_OUT;
 use byzantine_store::void_log::position;
-use check::{Expected, Finding, certified, difference, is_failure, is_write};
+use check::{Expected, Finding, certified, difference, is_failure, is_success, is_write};
 use declared::Declared;
 use markers::Markers;
 use tokio::time::Instant;
@@ -86,6 +86,8 @@ pub(super) struct Replayer {
     read_paths: ReadPaths,
     /// Whether one of the differences is at such a path.
     has_declared_difference: bool,
+    /// Whether one of them is a refused request that has succeeded.
+    has_admitted: bool,
     /// The last write whose certified response the app must repeat.
     owed: u64,
 }
@@ -135,6 +137,7 @@ impl Replayer {
             voids: Voids::new(parts.port.chain.clone(), parts.port.voids.clone()),
             read_paths: parts.config.read_paths.clone(),
             has_declared_difference: false,
+            has_admitted: false,
             owed: u64::MAX,
         }
     }
@@ -172,6 +175,7 @@ impl Replayer {
     pub(super) fn start_over(&mut self, health: &mut Health) {
         self.observe(Event::Rebuilding);
         (self.differences, self.has_declared_difference) = (None, false);
+        self.has_admitted = false;
         health.set_differences(None);
     }
 
@@ -223,6 +227,9 @@ impl Replayer {
                 self.replay_batch(&mut replay, batch, &mut reported).await?;
             }
         }
+        if self.plan(Planner::needs_another_replay) {
+            return Err(ReplayError::FailedWrites);
+        }
         Ok(())
     }
 
@@ -248,7 +255,7 @@ impl Replayer {
                 continue;
             }
             let expected = responses[index].as_ref();
-            let certified = certified(replay.app, batch, index, expected);
+            let certified = certified(batch, index, expected);
             let call = Replayed {
                 ordered: OrderedCall {
                     batch,
@@ -387,8 +394,14 @@ impl Replayer {
     }
 
     fn report(&mut self, health: &mut Health, found: String) {
-        check::report(&mut self.differences, found);
-        health.set_differences(self.differences.clone());
+        self.report_first(health, found, false);
+    }
+
+    fn report_first(&mut self, health: &mut Health, found: String, takes_its_place: bool) {
+        if !self.planner.is_collecting() {
+            check::report(&mut self.differences, found, takes_its_place);
+            health.set_differences(self.differences.clone());
+        }
     }
 
     async fn replay_call(
@@ -496,10 +509,17 @@ impl Replayer {
         answer: &Answer,
         drift: Option<Drift>,
     ) -> Result<(), ReplayError> {
+        let OrderedCall { item, ordinal, .. } = call.ordered;
+        // An error page with a status below 500 can also be the cause of a certified 502.
+        let is_revived = is_success(answer) || (call.expected.is_some() && !is_failure(answer));
+        if is_revived && call.planned.is_failed_write() && self.planner.collects_failed_writes() {
+            let remedy = self.plan(|planner| planner.judge(&call.planned, Difference::Success));
+            let how = "has succeeded, although it had failed";
+            return remedy.map_or(Ok(()), |_| self.found(health, item, how, remedy));
+        }
         let Some(expected) = call.expected.filter(|it| !it.is_met_by(answer)) else {
             return Ok(());
         };
-        let OrderedCall { item, ordinal, .. } = call.ordered;
         if ordinal > self.owed && !self.planner.is_new_version() {
             self.plan(|it| it.judge(&call.planned, Difference::Excused));
             let outvoted = differences::Event::Outvoted(ordinal);
@@ -521,6 +541,15 @@ impl Replayer {
         let remedy = self.plan(|it| it.judge(&judged, difference));
         if difference == Difference::Excused {
             self.report(health, self.finding(item, &how).excused());
+            return Ok(());
+        }
+        if remedy.is_none()
+            && expected.is_admitted_by(answer)
+            && !std::mem::replace(&mut self.has_admitted, true)
+        {
+            let missed = differences::Event::Missed(ordinal);
+            self.snapshots.differences().tell(missed);
+            self.report_first(health, self.finding(item, &how).admitted(), true);
             return Ok(());
         }
         let how = match remedy {

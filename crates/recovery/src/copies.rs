@@ -26,8 +26,8 @@ pub struct KeptCopy {
     pub is_exact: bool,
     /// A read after `finished` that was under way, and may have changed the files.
     pub open_read: Option<u64>,
-    /// Whether the app had stopped cleanly to hand them over in a switch.
-    pub is_handed_over: bool,
+    /// Names the `SQLite` databases among the files, if there are any and the member has said so.
+    pub databases: Option<Digest>,
     /// Whether f+1 [credible](Self::is_credible) copies agree on another content of one of its files.
     pub is_contradicted: bool,
 }
@@ -62,7 +62,7 @@ impl KeptCopy {
             is_crash_safe: false,
             is_exact: true,
             open_read: None,
-            is_handed_over: false,
+            databases: None,
             is_contradicted: false,
         }
     }

@@ -32,6 +32,17 @@ pub use view::{Approval, Condition, Report, Seat, Statement, Stop, View};
 use crate::point_votes::{LastPoint, PointVote, PointVoter};
 use crate::restart_schedule::RestartPlace;
 
+/// How the files of a replay compare with the kept ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum Comparison {
+    /// They have the same content.
+    Equal,
+    /// Only files other than `SQLite` databases differ.
+    OtherFiles,
+    /// Such a database differs.
+    OtherDatabases,
+}
+
 /// What has happened at a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Event {
@@ -49,8 +60,8 @@ pub enum Event {
     Copied(bool),
     /// The app starts on files whose last call is this one.
     Started(u64),
-    /// After a [`CheckStep`] that compares: whether the app's files equal the kept ones.
-    Compared(bool),
+    /// After a [`CheckStep`] that compares: the result.
+    Compared(Comparison),
     /// The app has stopped at this call, and gets no more.
     Halted(u64),
     /// The app's files give way to the snapshot of other members, and must be kept.
@@ -96,8 +107,12 @@ impl Member {
     }
 
     /// Takes note of an event.
-    pub fn observe(&mut self, event: Event) {
+    pub fn observe(&mut self, mut event: Event) {
         match event {
+            // Other files may be saved by a timer, and stale copies would veto a correct replay.
+            Event::Compared(Comparison::OtherFiles) if !self.is_crash_safe => {
+                event = Event::Compared(Comparison::Equal);
+            }
             Event::Elapsed(time) => {
                 if let Some((_, since)) = &mut self.halted {
                     *since = since.saturating_add(time).min(remedy::STALL_MS);

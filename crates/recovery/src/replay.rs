@@ -3,6 +3,7 @@
 //! A call that is not sent is *skipped*, for a [`Reason`]. A strict [`Planner`] never lets an app
 //! serve without an acknowledged write, unless that write is void.
 
+mod failed_series;
 mod failed_writes;
 mod setbacks;
 mod skipped;
@@ -13,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::Position;
+use failed_series::FailedSeries;
 use failed_writes::FailedWrites;
 use setbacks::Setbacks;
 use skipped::SkippedCalls;
@@ -48,7 +50,9 @@ pub struct Planner<I> {
     abandoned: Option<u64>,
     suspects: Suspects<I>,
     setbacks: Setbacks,
+    /// Unused for a `Durable` app, which has `failed_series` instead.
     failed_writes: FailedWrites,
+    failed_series: FailedSeries,
     trials: Trials,
     /// The last call whose replay differed in the running instance.
     last_difference: u64,
@@ -70,6 +74,8 @@ struct Trials {
     differed: Option<u64>,
     /// Whether nothing else is left to try.
     awaits_votes: bool,
+    /// Whether a replay that guessed nothing has ended at a 5xx.
+    has_met_error: bool,
 }
 
 impl<I: Clone + PartialEq> Planner<I> {
@@ -86,6 +92,7 @@ impl<I: Clone + PartialEq> Planner<I> {
             suspects: Suspects::new(),
             setbacks: Setbacks::default(),
             failed_writes: FailedWrites::default(),
+            failed_series: FailedSeries::default(),
             trials: Trials::default(),
             last_difference: 0,
         }
@@ -160,10 +167,10 @@ impl<I: Clone + PartialEq> Planner<I> {
             }
             return step.unwrap_or(Step::Skip(Reason::Harmful));
         }
-        if is_write && self.failed_writes.skips(ordinal, call.certified) {
+        if is_write && self.omits(call) {
             return Step::Skip(Reason::Failed);
         }
-        if is_write && matches!(call.certified, Certified::Dropped | Certified::Unknown) {
+        if is_write && matches!(call.certified, Certified::Broken | Certified::Unknown) {
             if self.skipped.stored().trial == Some(ordinal) {
                 self.trials.has_skipped = true;
                 return Step::Skip(Reason::Trial);
@@ -174,6 +181,14 @@ impl<I: Clone + PartialEq> Planner<I> {
             }
         }
         Step::Send
+    }
+
+    fn omits(&mut self, call: &Call) -> bool {
+        if self.is_durable {
+            self.failed_series.skips(call.ordinal, call.certified)
+        } else {
+            self.failed_writes.skips(call.ordinal, call.certified)
+        }
     }
 
     /// The app does not survive a write that a client may rely on. No void is offered during a
@@ -200,26 +215,63 @@ impl<I: Clone + PartialEq> Planner<I> {
 
     /// A call has not got its certified response. Without a remedy, the replay goes on.
     pub fn judge(&mut self, call: &Call, difference: Difference) -> Option<Remedy> {
-        let ordinal = call.ordinal;
-        match difference {
-            Difference::Excused => {
-                self.last_difference = ordinal;
+        let (ordinal, is_write) = (call.ordinal, call.kind == Kind::Write);
+        if difference == Difference::Refused {
+            return self.differed(call);
+        }
+        self.last_difference = ordinal;
+        let is_revived = call.is_failed_write() && difference == Difference::Success;
+        if call.is_failed_write() && self.collects_failed_writes() {
+            if !is_revived || self.failed_writes.revive(ordinal) {
                 return None;
             }
-            Difference::Refused => return self.differed(call),
-            Difference::Success => self.failed_writes.note_success(ordinal),
-            Difference::Failure => {}
+        } else {
+            self.failed_writes.note_difference(ordinal, is_write);
         }
-        let retry = self
-            .failed_writes
-            .depends_on(ordinal)
-            .then_some(Remedy::Retry);
-        let remedy = self.differed(call).or(retry)?;
+        if difference == Difference::Excused || self.is_collecting() {
+            return None;
+        }
+        let is_guessing = self.failed_writes.depends_on(ordinal);
+        let remedy = self.differed(call);
+        let remedy = remedy.or(is_guessing.then_some(Remedy::Retry))?;
         if !self.is_new_version {
-            self.failed_writes.note_difference(ordinal);
+            self.failed_writes.note_stop();
             self.trials.differed = Some(ordinal);
+            self.trials.has_met_error |= difference == Difference::Failure && !is_guessing;
+            if is_revived && self.is_durable {
+                self.failed_series.note_success(ordinal);
+            }
         }
         Some(remedy)
+    }
+
+    /// Whether [`Planner::judge`] must also learn of a failed write that succeeds, and has no
+    /// response to compare.
+    pub const fn collects_failed_writes(&self) -> bool {
+        !self.is_durable && !self.is_new_version
+    }
+
+    /// Whether the app has a write that had failed. The replay then only collects evidence for the
+    /// next one, and its differences mean nothing.
+    pub const fn is_collecting(&self) -> bool {
+        self.failed_writes.has_revived()
+    }
+
+    /// A replay has sent its last call. Returns whether the app must be rebuilt with other failed
+    /// writes, before it is used in any way.
+    pub fn needs_another_replay(&mut self) -> bool {
+        self.failed_writes.review()
+    }
+
+    /// The replay has given other data than the app had. Returns whether the app must be rebuilt with other
+    /// failed writes.
+    pub fn doubt_omissions(&mut self) -> bool {
+        self.failed_writes.doubt()
+    }
+
+    /// After [`Planner::retry`] has failed: whether the cause may pass, since the app gave a 5xx.
+    pub fn may_pass(&mut self) -> bool {
+        std::mem::take(&mut self.trials.has_met_error) && !self.is_durable
     }
 
     /// A call has failed on a reused connection. That does not count against it, since the next
@@ -237,6 +289,8 @@ impl<I: Clone + PartialEq> Planner<I> {
         self.suspects.responded(instance, call, replayed);
         if replayed.is_none() {
             self.setbacks = Setbacks::default();
+        } else {
+            self.failed_writes.note_response(call);
         }
     }
 
@@ -267,6 +321,7 @@ impl<I: Clone + PartialEq> Planner<I> {
             }
             Event::Replaying => (self.trials.differed, self.trials.awaits_votes) = (None, false),
             Event::UpToDate => {
+                self.failed_writes.note_up_to_date();
                 self.setbacks = Setbacks::default();
                 let has_skipped = std::mem::take(&mut self.trials).has_skipped;
                 if let Some(call) = self.skipped.stored().trial.filter(|_| has_skipped) {
@@ -322,24 +377,24 @@ impl<I: Clone + PartialEq> Planner<I> {
     /// A `Durable` app continues from its data. `last_failed` is the last write that failed on it,
     /// and `culprits` has what [`Planner::take_culprit`] has named.
     pub fn resume(&mut self, last_failed: u64, culprits: &BTreeSet<u64>) {
-        self.failed_writes.resume(last_failed, culprits);
+        self.failed_series = FailedSeries::new(last_failed, culprits);
     }
 
     /// After a stop: the failed write that a `Durable` app has just executed with success.
     pub fn take_culprit(&mut self) -> Option<u64> {
-        self.failed_writes.take_culprit()
+        self.failed_series.take_culprit()
     }
 
-    /// After a stop for this reason: plans a rebuild that skips more failed writes. `due` is the last
-    /// call that is known. A restart takes no write out of a `Durable` app's data.
+    /// After a stop for this reason: plans a rebuild that omits other failed writes. A restart takes no
+    /// write out of a `Durable` app's data.
     ///
     /// # Errors
     /// The reason to report, if only the votes of other replicas can still help.
-    pub fn retry(&mut self, reason: String, due: u64) -> Result<(), String> {
+    pub fn retry(&mut self, reason: String) -> Result<(), String> {
         let planned = if self.is_durable {
             Err(reason)
         } else {
-            self.failed_writes.skip_more(reason, due)
+            self.failed_writes.retry(reason)
         };
         self.trials.awaits_votes |= planned.is_err();
         planned

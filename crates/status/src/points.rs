@@ -62,7 +62,7 @@ pub enum Remedy {
     TrustSnapshot,
     /// `byz recover --from-files`, since too few replicas serve to repair the others.
     KeptFiles,
-    /// Too few replicas have finished their replays to tell.
+    /// Too few replicas have finished their replays to tell, or they are adopting their equal files.
     Wait,
     /// No replica has the state. Only a corrected app helps, or giving up writes.
     #[serde(other)]

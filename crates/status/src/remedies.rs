@@ -38,7 +38,9 @@ impl Remedy {
                 "run `byz recover{service} --from-files` to continue from the files that the apps had"
             ),
             Self::Wait => {
-                "wait until the other replays have ended, and start any missing replica".to_owned()
+                "wait until the other replays have ended and the replicas have compared their files, \
+                 and start any missing replica"
+                    .to_owned()
             }
             Self::NoCopy => "correct the app, or restore it as it was, and restart it; no replica \
                              has files on which it starts"

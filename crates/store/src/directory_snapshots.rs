@@ -97,6 +97,7 @@ use chunks::Chunks;
 pub use chunks::intact_chunk;
 pub use common_times::OtherTimes;
 use common_times::Retiming;
+pub use contents::SQLITE_HEADER;
 use databases::SetAside;
 pub use databases::is_database_name;
 use displaced::Displaced;

@@ -321,6 +321,10 @@ impl Seat<'_> {
             orders: Orders::of(&config.data),
             proposal: shared.proposal.subscribe(),
             can_request: has_requested_points(self.configuration()),
+            reports_databases: self
+                .configuration()
+                .http()
+                .has(byzantine_behavior::Feature::CallTimes),
             is_crash_safe: config.directory.as_ref()?.crash_safe,
         })
     }

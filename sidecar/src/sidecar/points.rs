@@ -55,6 +55,8 @@ pub(super) struct PointMember {
     pub(super) proposal: watch::Receiver<Proposal>,
     /// Whether the configuration has requested points and agreed skips.
     pub(super) can_request: bool,
+    /// Whether all members can read a report that names databases.
+    pub(super) reports_databases: bool,
     pub(super) is_crash_safe: bool,
 }
 
@@ -196,6 +198,7 @@ impl PointMember {
 
     fn point_report(&self, report: &Report, kept: Option<(Kept, Option<u64>)>) -> PointReport {
         let sign = |it| Signed::new(it, self.driver.membership(), &self.key);
+        let databases = report.kept.and_then(|copy| copy.databases);
         PointReport {
             app: report.app,
             newest: report.newest,
@@ -203,6 +206,7 @@ impl PointMember {
             skips: report.skips.clone(),
             signed: report.statement.map(sign),
             kept: report.kept.and(kept),
+            databases: databases.filter(|_| self.reports_databases),
         }
     }
 

@@ -4,8 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use borsh::BorshDeserialize as _;
 use bytes::Bytes;
-use byzantine_proof::ReplicaId;
+use byzantine_proof::{Digest, ReplicaId};
 use byzantine_store::directory_snapshots::{DirectorySnapshots, Peers, PointReport};
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -63,11 +64,18 @@ impl PointReports {
 }
 
 pub(super) fn decode(bytes: &[u8]) -> Option<PointReport> {
-    borsh::from_slice(bytes.strip_prefix(&[PREFIX])?).ok()
+    let mut rest = bytes.strip_prefix(&[PREFIX])?;
+    let mut report = PointReport::deserialize(&mut rest).ok()?;
+    if !rest.is_empty() {
+        report.databases = Some(borsh::from_slice(rest).ok()?);
+    }
+    Some(report)
 }
 
 fn encode(report: &PointReport) -> Bytes {
-    Bytes::from(borsh::to_vec(&(PREFIX, report)).expect("a message fits into memory"))
+    let mut bytes = borsh::to_vec(&(PREFIX, report)).expect("a message fits into memory");
+    bytes.extend(report.databases.iter().flat_map(Digest::as_bytes));
+    Bytes::from(bytes)
 }
 
 impl Transfer {
@@ -136,10 +144,22 @@ mod tests {
             let meaning = meaning.replace("SkipStance", "SkipReport");
             let meaning = meaning.replace("Wish(Wish", "Vote(PointVote");
             assert_eq!(
-                format!("{report:?}"),
+                format!("{report:?}").replace(", databases: None", ""),
                 meaning.replace("Stance", "PointReport")
             );
         }
         assert_eq!(RELEASED.lines().count(), 8);
+    }
+
+    #[test]
+    fn only_one_whole_digest_may_follow_a_report() {
+        let report = PointReport {
+            databases: Some(Digest::of(b"rows")),
+            ..PointReport::default()
+        };
+        let bytes = encode(&report);
+        assert_eq!(decode(&bytes), Some(report));
+        assert_eq!(decode(&bytes[..bytes.len() - 1]), None);
+        assert_eq!(decode(&[&bytes[..], &[0]].concat()), None);
     }
 }

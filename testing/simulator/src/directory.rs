@@ -15,6 +15,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use bytes::Bytes;
+use byzantine_behavior::Feature;
 use byzantine_consensus::{
     Body, Digest, Execution, Judgement, Request, Sequence, Settled, UnixMillis,
 };
@@ -41,6 +42,7 @@ pub const TRUSTED_SNAPSHOT: &str = "repaired from a trusted snapshot";
 pub const FILES_ADOPTED: &str = "files adopted";
 pub const FILES_FETCHED: &str = "adopted files fetched";
 pub const FILES_PINNED: &str = "files adopted after their approval";
+pub const SIGNED_UNAIDED: &str = "own files signed without an approval";
 pub const REFUSED: &str = "adoption refused";
 pub const MISPLACED: &str = "adoption misplaced";
 pub const LOSS_ACCEPTED: &str = "loss accepted";
@@ -57,7 +59,7 @@ pub const PAUSE_REPEATED: &str = "aborted pause repeated";
 pub const AROUND_PAUSES: [&str; 4] = [PAUSE_POINT, RESUMED, CRASH_IN_PAUSE, PAUSE_REPEATED];
 
 /// What must occur in runs with a `Directory` app.
-pub const AROUND_DIRECTORIES: [&str; 15] = [
+pub const AROUND_DIRECTORIES: [&str; 16] = [
     REPAIR_POINT,
     DEMANDED_POINT,
     DIFFERS,
@@ -66,6 +68,7 @@ pub const AROUND_DIRECTORIES: [&str; 15] = [
     FILES_ADOPTED,
     FILES_FETCHED,
     FILES_PINNED,
+    SIGNED_UNAIDED,
     REFUSED,
     MISPLACED,
     LOSS_ACCEPTED,
@@ -148,6 +151,8 @@ pub struct Service {
     quorum: usize,
     pub schedule: RestartSchedule,
     pub is_crash_safe: bool,
+    /// Whether members may adopt their files without an administrator (rule 85).
+    has_quorum_responses: bool,
     /// The rules for points see time pass so many times as fast, so that a run spans some intervals.
     pace: u64,
     fickle_per_mille: u32,
@@ -217,6 +222,7 @@ impl Service {
             quorum: plan.quorum(),
             schedule: RestartSchedule::new(every, Some(every + random.below(4)), 0),
             is_crash_safe,
+            has_quorum_responses: Feature::QuorumResponses.is_in(plan.behavior),
             pace: random.pick(&[60, 120, 400]),
             fickle_per_mille: random.pick(&[50, 200, 600]),
             is_corrected: false,

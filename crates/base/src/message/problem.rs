@@ -251,6 +251,18 @@ pub struct Problem {
     pub retry_after: Option<u32>,
 }
 
+impl ProblemKind {
+    /// Whether `content` is a problem document of this kind.
+    pub fn is_kind_of(self, content: &[u8]) -> bool {
+        let document = serde_json::from_slice::<serde_json::Value>(content);
+        document.is_ok_and(|document| document["type"] == self.type_url())
+    }
+
+    fn type_url(self) -> String {
+        format!("https://byzantine.dev/problems/{}", <&str>::from(self))
+    }
+}
+
 impl Problem {
     /// A problem of `kind`; an over-long detail is cut.
     pub fn new(kind: ProblemKind, detail: impl AsRef<str>) -> Self {
@@ -274,7 +286,7 @@ impl Problem {
     /// The document in JSON.
     pub fn to_json(&self) -> Bytes {
         let document = Document {
-            type_url: format!("https://byzantine.dev/problems/{}", <&str>::from(self.kind)),
+            type_url: self.kind.type_url(),
             title: self.kind.title(),
             status: self.kind.status().as_u16(),
             detail: &self.detail,

@@ -143,6 +143,8 @@ pub(crate) enum ReplayError {
     /// The app may have executed this write before the replay began.
     #[error("call {0} is void, and the app may have executed it")]
     VoidWrite(u64),
+    #[error("the next replay omits other failed writes")]
+    FailedWrites,
     /// A replayed write gave another response than the certified one.
     #[error("{0}")]
     Mismatch(Detail),

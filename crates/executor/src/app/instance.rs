@@ -278,7 +278,7 @@ fn names(used: &[u8], instance: &Instance) -> Option<bool> {
     })
 }
 
-fn named_in(file: &std::path::Path) -> Option<Instance> {
+pub(crate) fn named_in(file: &std::path::Path) -> Option<Instance> {
     // A read of a few bytes, far shorter than handing it to another thread.
     let mut content = [0; MAX_INSTANCE_BYTES];
     let length = std::fs::File::open(file).ok()?.read(&mut content).ok()?;

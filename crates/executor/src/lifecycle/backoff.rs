@@ -41,6 +41,11 @@ impl RebuildBackoff {
         self.agrees_since = self.agrees_since.or(Some(now));
     }
 
+    /// Cancels any scheduled rebuild, because one has begun for another reason.
+    pub const fn cancel(&mut self) {
+        self.due = None;
+    }
+
     /// Schedules the rebuild of an outvoted app. Returns the pause before it, or `None` if a
     /// rebuild is already scheduled.
     pub fn schedule(&mut self, now: Instant) -> Option<Duration> {

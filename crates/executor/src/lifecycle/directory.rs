@@ -338,7 +338,7 @@ impl Lifecycle {
 
     async fn handle_directory_error(&mut self, instance: Instance, error: ReplayError) {
         let next = self.applied().unwrap_or_default() + 1;
-        if matches!(error, ReplayError::Mismatch(_)) {
+        if matches!(error, ReplayError::Mismatch(_) | ReplayError::FailedWrites) {
             self.app.serving().note_outvoted();
         }
         match error {

@@ -28,9 +28,9 @@
 //! An app that exits at three starts in a row while there is a copy counts as one whose replay
 //! differs, and is tried again every 10 seconds.
 //!
-//! An adoption needs no reconfiguration, so keys, policy, epoch and the app's version stay. The
-//! files are trusted on the administrators' word; `crates/recovery/src/copies.rs` prefers those
-//! that f+1 replicas have.
+//! An adoption needs no reconfiguration, so keys, policy, epoch and the app's version stay. Unless
+//! a quorum has saved the same files, they are trusted on the administrators' word;
+//! `crates/recovery/src/copies.rs` prefers those that f+1 replicas have.
 //!
 //! In a recovery from a lost quorum, each survivor keeps its app's files before the plan is made.
 //! Every member gets a copy that f+1 survivors have, or that of a survivor whom the plan says it
@@ -44,8 +44,8 @@ use byzantine_base::error::SnapshotError;
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_proof::Digest;
 use byzantine_recovery::differences;
-use byzantine_recovery::directory::{self, CheckStep, CopyStep, Event, Permit, View};
-use byzantine_recovery::replay;
+use byzantine_recovery::directory::{self, CheckStep, Comparison, CopyStep, Event, Permit, View};
+use byzantine_recovery::replay::{self, Planner};
 use byzantine_store::directory_snapshots::{
     DirectorySnapshots, Ended, Offer, RestartPoint, Summary, Topic,
 };
@@ -79,6 +79,8 @@ pub(super) enum Purpose<'a> {
 /// The result of comparing a replay's files with the kept files.
 enum Checked {
     Passed,
+    /// The app may go on, although its files differ.
+    Tolerated,
     Rebuild,
     /// The app must be halted, for this reason.
     Held(String),
@@ -123,19 +125,23 @@ impl Lifecycle {
         let ended = match purpose {
             Purpose::Handover => Some(Ended::HandedOver),
             Purpose::Rebuild(..) => {
-                let read = self
-                    .app
-                    .serving()
-                    .open_read()
-                    .filter(|_| directory.stops.is_crash_safe());
+                let read = self.app.serving().open_read().map(Ended::Reading);
                 let saved = self.app.serving().has_saved().then_some(Ended::Saved);
-                read.map(Ended::Reading).or(saved)
+                // The files of a crash-safe app count as saved in any case.
+                if directory.stops.is_crash_safe() {
+                    read.or(saved)
+                } else {
+                    saved.or(read)
+                }
             }
         };
         self.phase.enter(Phase::Keeping);
         let (point_state, mut why) = (directory.store.point_state(), None);
         point_state.tell(Event::Stopped);
         loop {
+            // The peers must get the digest of the databases with the first report of a copy.
+            let store = Arc::clone(&directory.store);
+            run_blocking(move || store.find_kept_databases()).await;
             let (store, view) = (Arc::clone(&directory.store), directory.view().await);
             let step = point_state.member().before_replacing(held, &view);
             match step {
@@ -213,8 +219,20 @@ impl Lifecycle {
             }
             _ => return false,
         };
-        match self.directory.check_files(&self.health).await {
-            Checked::Passed => self.health.rebuilding("The app is catching up."),
+        if self.replayer.has_given_up_write(self.executing, applied) {
+            // The administrators have voided a write that the kept files have.
+            self.directory.compare_after = None;
+            return true;
+        }
+        let mut checked = self.directory.check_files(&self.health).await;
+        let differs = matches!(checked, Checked::Held(_) | Checked::Tolerated);
+        if differs && self.replayer.plan(Planner::doubt_omissions) {
+            checked = Checked::Rebuild;
+        }
+        match checked {
+            Checked::Passed | Checked::Tolerated => {
+                self.health.rebuilding("The app is catching up.")
+            }
             Checked::Rebuild => {
                 self.replayer.observe(replay::Event::Stopped);
                 self.forget_state();
@@ -272,8 +290,8 @@ impl Lifecycle {
         }
     }
 
-    /// Rule 85: if the app's replay has differed, starts the app on the files that the administrator
-    /// has approved, as a trial. It stays halted, and gets no calls.
+    /// Rule 85: if the app's replay has differed, starts the app on the files that are approved, as a
+    /// trial. It stays halted, and gets no calls.
     pub(super) async fn try_files(&mut self) {
         let (Phase::Halted { instance }, true) = (self.phase.get(), self.directory.has_differed)
         else {
@@ -378,9 +396,11 @@ impl Directory {
                 CheckStep::Compare | CheckStep::StopAndCompare => {
                     health.rebuilding("Comparing the app's files with those that it had.");
                     let own = Arc::clone(&store);
-                    let found = run_blocking(move || own.differences_from_kept()).await;
-                    paths = found.map_or_else(|error| error.to_string(), |it| it.join(", "));
-                    store.point_state().tell(Event::Compared(paths.is_empty()));
+                    let compared = run_blocking(move || own.compare_with_kept()).await;
+                    let (found, differing) = compared
+                        .unwrap_or_else(|error| (Comparison::OtherFiles, vec![error.to_string()]));
+                    paths = differing.join(", ");
+                    store.point_state().tell(Event::Compared(found));
                 }
                 CheckStep::Wait => {
                     health.rebuilding("Waiting for the other replicas to name their kept files.");
@@ -394,8 +414,9 @@ impl Directory {
                          replica's directory `displaced`"
                     );
                     store.warn(Topic::OtherFiles, warning);
-                    return Checked::Passed;
+                    return Checked::Tolerated;
                 }
+                CheckStep::Tolerate => return Checked::Tolerated,
                 CheckStep::Rebuild => return Checked::Rebuild,
                 CheckStep::Hold => {
                     return Checked::Held(format!(

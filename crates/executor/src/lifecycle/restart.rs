@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use byzantine_base::config::StateKind;
 use byzantine_base::telemetry::detail::Detail;
-use byzantine_recovery::replay::{End, Event};
+use byzantine_recovery::replay::{End, Event, Planner};
 use tokio::time::Instant;
 
 use super::Lifecycle;
@@ -24,8 +24,11 @@ const FAILED_ON_REUSE: &str = "A call failed on a reused connection, and may hav
 const WITHOUT_OUTCOME: &str = "The app did not get the outcome of an outcall. \
     Restart the app: it is rebuilt by replay.";
 
-pub(super) const WITHOUT_FAILED_WRITES: &str = "The replay differs after a write that had failed. \
-    Restart the app: it is rebuilt without that write.";
+pub(super) const WITHOUT_FAILED_WRITES: &str = "The replay depends on writes that had failed. \
+    Restart the app: it is rebuilt with only those that had taken effect.";
+
+const AFTER_ERROR: &str = "The app gave an error in its last replay, whose cause may have passed. \
+    Restart the app: it is rebuilt by replay.";
 
 /// How long calls wait for a requested restart. After that their answers are lost.
 const RESTART_WAIT: Duration = Duration::from_mins(1);
@@ -77,6 +80,7 @@ impl Lifecycle {
     pub(super) async fn handle_replay_error(&mut self, instance: Instance, error: ReplayError) {
         match error {
             ReplayError::Mismatch(detail) => self.retry_or_halt(instance, detail).await,
+            ReplayError::FailedWrites => self.restart(instance, WITHOUT_FAILED_WRITES).await,
             ReplayError::VoidWrite(call) => {
                 self.void_write = Some((instance.clone(), call));
                 self.phase.enter(Phase::Halted { instance });
@@ -175,10 +179,7 @@ impl Lifecycle {
     /// Handles a replay that has differed: tries another one without the failed writes, or else
     /// halts the app.
     async fn retry_or_halt(&mut self, old: Instance, last: Detail) {
-        let Err(text) = self
-            .replayer
-            .plan(|it| it.retry(last.text.clone(), self.due))
-        else {
+        let Err(text) = self.replayer.plan(|it| it.retry(last.text.clone())) else {
             return self.restart(old, WITHOUT_FAILED_WRITES).await;
         };
         self.trial = self.replayer.next_trial();
@@ -188,6 +189,30 @@ impl Lifecycle {
             // The planner may return the difference of an earlier attempt, which names no write to
             // void.
             self.halt(old, if text == last.text { last } else { text.into() });
+            if self.replayer.plan(Planner::may_pass) && !self.has_other_start {
+                self.retries.schedule(Instant::now());
+            }
+        }
+    }
+
+    /// Replays again, with a backoff, after a replay has halted because the app gave a 5xx. An
+    /// adoption that is under way comes first.
+    pub(super) fn retry_if_due(&mut self) {
+        let (Phase::Halted { instance }, now) = (self.phase.get(), Instant::now()) else {
+            return;
+        };
+        let directory = self.directory.get();
+        let is_adopting = directory.is_some_and(|own| own.point_state().member().awaits_adoption());
+        if is_adopting || !self.retries.take_due(now) {
+            return;
+        }
+        let instance = instance.clone();
+        self.mismatch = None;
+        self.replayer.observe(Event::Stopped);
+        if self.is_directory() {
+            self.forget_state();
+        } else {
+            self.request_restart(instance, AFTER_ERROR.into());
         }
     }
 

@@ -68,9 +68,10 @@ impl Lifecycle {
     }
 
     /// Replays again once the write that stopped the last replay is void, or votes name a write
-    /// that may have made it differ.
+    /// that may have made it differ, or its cause may have passed.
     pub(crate) async fn resume_if_unblocked(&mut self) {
         self.rebuild_without_voted_write().await;
+        self.retry_if_due();
         if let Phase::Halted { instance } = self.phase.get()
             && self.replayer.is_unblocked()
         {
@@ -110,7 +111,8 @@ impl Lifecycle {
     /// Publishes the calls that this replica would vote to void: those that the app has skipped,
     /// and the one that stops its replay.
     pub(crate) async fn publish_void_view(&mut self) {
-        let is_up_to_date = self.app.kind() != StateKind::None && self.up_to_date().is_some();
+        let is_up_to_date =
+            self.app.kind() != StateKind::None && !self.starting && self.up_to_date().is_some();
         let stopped = self.is_halted();
         let replayer = &mut self.replayer;
         replayer.publish_void_view(is_up_to_date, stopped).await;

@@ -5,6 +5,7 @@
 
 use byzantine_base::config::StateKind;
 use byzantine_base::message::diff::{differences, leaf};
+use byzantine_base::message::problem::ProblemKind;
 use byzantine_base::telemetry::detail::Detail;
 use byzantine_base::telemetry::status::ReplayDifferences;
 use byzantine_config::ReadPaths;
@@ -15,13 +16,12 @@ use byzantine_recovery::replay::{Certified, Harm};
 use byzantine_status::{Cause, RequestPosition};
 use byzantine_store::void_log::position;
 
-use crate::app::caller::Caller;
 use crate::app::stamp::{shown, summary};
 
 /// Stored findings contain these words.
 const DIFFERS: &str = "differs from the certified response";
 
-const CAUSES: &str = " Likely causes: the app's code, settings or environment variables changed; \
+pub(crate) const CAUSES: &str = " Likely causes: the app's code, settings or environment variables changed; \
     it found data from an earlier run outside its own directory; or it depends on timers, on work \
     after a response or on other services.";
 
@@ -56,6 +56,12 @@ impl<'a> Expected<'a> {
         leaf(replayed).is_some_and(|it| ReadPaths::tolerates(self.leaf.status, it.status))
     }
 
+    /// Whether a request that was refused for its credentials has now succeeded.
+    pub(super) fn is_admitted_by(&self, replayed: &Answer) -> bool {
+        matches!(self.leaf.status, 401 | 403)
+            && leaf(replayed).is_some_and(|leaf| (200..300).contains(&leaf.status))
+    }
+
     pub(crate) fn is_met_by(&self, replayed: &Answer) -> bool {
         if replayed.leaf == self.answer.leaf {
             return true;
@@ -84,24 +90,27 @@ pub(crate) fn has_failed(batch: &Execution, position: usize) -> bool {
 
 /// What the log says about the response to an item, given what is `expected` of it.
 pub(super) fn certified(
-    app: &Caller,
     batch: &Execution,
     position: usize,
     expected: Option<&Expected<'_>>,
 ) -> Certified {
-    let item = &batch.items[position];
-    let was_dropped = || {
-        let dropped = (app.rules(item.place).responder).dropped(item.place, &item.request);
-        recorded(batch, position).is_some_and(|it| it.leaf == dropped.leaf)
+    let is_of_app = |answer: &Answer| {
+        leaf(answer).is_some_and(|leaf| leaf.kind == LeafKind::App)
+            || ProblemKind::ApplicationError.is_kind_of(&answer.content)
     };
     match expected {
         Some(expected) if expected.is_failure() => Certified::Failure,
         Some(_) => Certified::Success,
         None if batch.recorded.is_none() => Certified::Pending,
-        None if was_dropped() => Certified::Dropped,
-        None if has_failed(batch, position) => Certified::Unknown,
-        None => Certified::Other,
+        None if !has_failed(batch, position) => Certified::Other,
+        None if recorded(batch, position).is_some_and(is_of_app) => Certified::Broken,
+        None => Certified::Unknown,
     }
+}
+
+/// Whether the app has carried out a request: it has responded itself, with a status below 400.
+pub(super) fn is_success(answer: &Answer) -> bool {
+    leaf(answer).is_some_and(|leaf| leaf.kind == LeafKind::App && leaf.status < 400)
 }
 
 /// Whether a response is a 5xx.
@@ -161,6 +170,15 @@ impl Finding<'_> {
         }
     }
 
+    /// For a request that was refused, and has succeeded.
+    pub(super) fn admitted(&self) -> String {
+        self.followed_by(
+            " The app now grants access that it had refused, so a session or a lockout may depend \
+             on a timer, which no replay repeats. Next: revoke that access by a request, and let the \
+             app compare an expiry with the clock when it handles one.",
+        )
+    }
+
     /// For a difference that a void write explains.
     pub(super) fn excused(&self) -> String {
         self.followed_by(" It followed a write that is now void.")
@@ -196,29 +214,39 @@ impl Finding<'_> {
                     those, first release a version with app.state.snapshotPath."
                 .to_owned();
         }
-        let restart = match kind {
-            StateKind::Durable => "remove the data that this replay wrote, and restart it",
-            StateKind::Directory => {
-                return format!(
-                    "Next: restore the app as it was, check that no state.exclude pattern \
-                     (--state-exclude) matches its data, and restart it{OTHER_REMEDIES}"
-                );
-            }
-            StateKind::Memory | StateKind::None => "and restart it",
-        };
-        format!(
-            "Next: restore the app as it was, {restart}; or accept the changed history with \
-             `byz run --replay report` (spec.app.state.replay: Report); or start a new service \
-             with `byz run --fresh`, which deletes all data."
-        )
+        ways_forward(kind)
     }
 }
 
-/// Counts a difference that does not stop the replica, and logs the first.
-pub(super) fn report(reported: &mut Option<ReplayDifferences>, found: String) {
+/// What can be done about a replay that differs.
+pub(crate) fn ways_forward(kind: StateKind) -> String {
+    let restart = match kind {
+        StateKind::Durable => "remove the data that this replay wrote, and restart it",
+        StateKind::Directory => {
+            return format!(
+                "Next: restore the app as it was, check that no state.exclude pattern \
+                     (--state-exclude) matches its data, and restart it{OTHER_REMEDIES}"
+            );
+        }
+        StateKind::Memory | StateKind::None => "and restart it",
+    };
+    format!(
+        "Next: restore the app as it was, {restart}; or accept the changed history with \
+             `byz run --replay report` (spec.app.state.replay: Report); or start a new service \
+             with `byz run --fresh`, which deletes all data."
+    )
+}
+
+/// Counts a difference that does not stop the replica. The first is logged and shown, unless a later
+/// one `takes_its_place`.
+pub(super) fn report(
+    reported: &mut Option<ReplayDifferences>,
+    found: String,
+    takes_its_place: bool,
+) {
     let reported = reported.get_or_insert_default();
     reported.count += 1;
-    if reported.count == 1 {
+    if reported.count == 1 || takes_its_place {
         log(&found);
         reported.first = found;
     }

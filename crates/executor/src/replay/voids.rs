@@ -169,8 +169,7 @@ impl Replayer {
         health: &Health,
     ) -> Result<bool, ReplayError> {
         self.read_votes(batch.next(), Some(health)).await?;
-        let next = Position::new(batch.next().0, 0);
-        Ok(self.voids.log.excuses(next, ordinal))
+        Ok(self.has_given_up_write(batch, ordinal))
     }
 
     /// The write that the next rebuild skips on trial. A correct member has voted for it.
@@ -218,6 +217,12 @@ impl Replayer {
             }
         }
         Ok(false)
+    }
+
+    /// Whether administrators have voided a write up to this batch, after the call `ordinal`.
+    pub(crate) fn has_given_up_write(&self, batch: Sequence, ordinal: u64) -> bool {
+        let next = Position::new(batch.next().0, 0);
+        self.voids.log.excuses(next, ordinal)
     }
 
     pub(super) fn is_excused(&self, item: &ExecutionItem, ordinal: u64) -> bool {

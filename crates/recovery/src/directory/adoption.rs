@@ -1,4 +1,6 @@
 //! Rule 85: takes an approval of kept files to this member's signature.
+//!
+//! The approval is the administrator's. Where there is nothing to choose, the member gives it itself.
 
 use std::collections::BTreeSet;
 
@@ -46,6 +48,8 @@ pub enum Obstacle {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub(super) struct Adoption {
     approval: Option<Approval>,
+    /// Whether the member has given it itself.
+    is_unaided: bool,
     /// Whether the approval counts, because the app has halted.
     is_active: bool,
     withdrawn: Option<Approval>,
@@ -101,6 +105,7 @@ impl Member {
     /// The next duty. Each is returned once, so a caller asks until there is none.
     pub fn duty(&mut self, view: &View) -> Option<Duty> {
         let (app, is_needed) = (self.condition(view), self.are_files_needed(view));
+        let own = self.own_approval(view);
         let this = &mut self.adoption;
         this.pause = view.pause.filter(|it| view.certified < Some(*it));
         if !std::mem::replace(&mut this.has_request, view.is_asked_for_files) && this.has_request {
@@ -114,8 +119,8 @@ impl Member {
             this.withdrawn = given;
             return Some(Duty::WithdrawApproval);
         }
-        let approval = given.or_else(|| handed_over(view).filter(|_| app == Condition::Differs));
-        this.is_active = app == Condition::Differs;
+        let approval = given.or(own);
+        (this.is_unaided, this.is_active) = (given.is_none(), app == Condition::Differs);
         if std::mem::replace(&mut this.approval, approval) != approval {
             this.unusable
                 .retain(|it| approval.is_none_or(|now| now.digest != *it));
@@ -136,6 +141,27 @@ impl Member {
             _ => {}
         }
         None
+    }
+
+    /// The member's own copy, if its replay differs, a quorum has the same files, and its app has left
+    /// every write in them. Only where a quorum gives each response do the signers include a correct
+    /// member for each. An app that its administrator has stopped awaits that one's choice.
+    fn own_approval(&self, view: &View) -> Option<Approval> {
+        let (call, own) = self.differs_at(view).zip(view.kept)?;
+        let this = &self.adoption;
+        let is_open = this.offer.is_none()
+            && view.pause.is_none()
+            && this.adopted.is_none_or(|(_, place)| place.ordinal < call);
+        let copies = view.reports().filter_map(|report| report.kept);
+        let equal = copies.filter(|copy| copy.digest == own.digest && copy.is_complete);
+        let is_agreed = view.needs_vouchers && equal.count() + 1 >= view.seat?.quorum;
+        let is_whole = own.is_saved && own.is_complete;
+        (is_open && is_agreed && is_whole).then(|| Approval::new(own.digest, own.finished, false))
+    }
+
+    /// Whether it is adopting its own files without its administrator.
+    pub(super) fn adopts_unaided(&self) -> bool {
+        self.adoption.is_unaided && self.awaits_adoption()
     }
 
     /// What has come of the approval, if there is one.
@@ -168,7 +194,8 @@ impl Member {
                 (_, Some(false)) => Err(Obstacle::Unpromised),
                 (Some(true), Some(true)) => Ok(Statement::Adoption {
                     digest,
-                    finished,
+                    // All must sign the same, although their apps may have had other reads.
+                    finished: if this.is_unaided { after } else { finished },
                     after,
                 }),
             }
@@ -238,14 +265,4 @@ impl Member {
             Some(Offer::Due) | None => false,
         }
     }
-}
-
-/// A switch that was refused returns to the files that a quorum handed over. Those need no approval:
-/// the administrators had agreed to continue from them, and the apps had stopped cleanly.
-fn handed_over(view: &View) -> Option<Approval> {
-    let is_agreed = view.equal_copies().count() >= view.seat?.quorum;
-    let own = view.kept.filter(|it| it.is_handed_over && is_agreed)?;
-    // All must sign the same, although they may have had other reads.
-    let finished = view.equal_copies().map(|it| it.finished).min()?;
-    Some(Approval::new(own.digest, finished, false))
 }

@@ -7,7 +7,7 @@
 //!            wait until f+1 serve                       hold if q kept this copy; else serve and keep it
 //! ```
 
-use super::{Condition, Event, Member, View};
+use super::{Comparison, Condition, Event, Member, View};
 use crate::copies::KeptCopy;
 
 /// How long a member that cannot copy its files waits before it counts the peers that serve. It is
@@ -61,6 +61,8 @@ pub enum CheckStep {
     Wait,
     /// The app may go on, perhaps to another comparison.
     Continue,
+    /// It may go on, although its files differ from those that a shutdown has left.
+    Tolerate,
     /// It may go on, but its administrator must be told that its files differ.
     Warn,
     /// The stopped app has the same files. Rebuild it.
@@ -94,10 +96,12 @@ enum Phase {
     Comparing(Option<u64>),
     /// They have differed before this read. True once the app has been let on to it.
     Postponed(u64, bool),
-    /// Its files have differed from the kept ones for so many milliseconds.
-    Differing(u64),
-    /// It is stopped for the second comparison. Then: whether that found equal files.
-    Stopping(Option<bool>),
+    /// Its files have differed from the kept ones in that way, for so many milliseconds.
+    Differing(Comparison, u64),
+    /// It is stopped for the second comparison, in which only databases count if this is true.
+    Stopping(bool),
+    /// Whether that has found equal files.
+    Rechecked(bool),
     Passed(Finding),
     Serving(Finding),
 }
@@ -142,20 +146,27 @@ impl KeptFiles {
             (Event::Copied(false), Phase::Uncopied(since, _)) => Phase::Uncopied(since, false),
             (Event::Copied(false), _) => Phase::Uncopied(0, false),
             (Event::Started(after), Phase::Secured) => Phase::Replaying(after),
-            (Event::Compared(is_equal), Phase::Stopping(_)) => Phase::Stopping(Some(is_equal)),
-            (Event::Compared(true), _) => Phase::Passed(Finding::Confirmed),
-            (Event::Compared(false), Phase::Comparing(Some(read))) => Phase::Postponed(read, false),
-            (Event::Compared(false), _) => Phase::Differing(0),
+            (Event::Compared(Comparison::OtherFiles), Phase::Stopping(true)) => {
+                Phase::Rechecked(true)
+            }
+            (Event::Compared(found), Phase::Stopping(_)) => {
+                Phase::Rechecked(found == Comparison::Equal)
+            }
+            (Event::Compared(Comparison::Equal), _) => Phase::Passed(Finding::Confirmed),
+            (Event::Compared(_), Phase::Comparing(Some(read))) => Phase::Postponed(read, false),
+            (Event::Compared(found), _) => Phase::Differing(found, 0),
             (Event::Elapsed(time), Phase::Uncopied(since, is_due)) => {
                 Phase::Uncopied(later(since, time), is_due)
             }
-            (Event::Elapsed(time), Phase::Differing(since)) => Phase::Differing(later(since, time)),
+            (Event::Elapsed(time), Phase::Differing(found, since)) => {
+                Phase::Differing(found, later(since, time))
+            }
             (_, phase) => phase,
         };
     }
 
     pub(super) const fn is_waiting(&self) -> bool {
-        matches!(self.phase, Phase::Uncopied(..) | Phase::Differing(_))
+        matches!(self.phase, Phase::Uncopied(..) | Phase::Differing(..))
     }
 
     /// Whether any kept files are those of the app that served last.
@@ -203,8 +214,8 @@ impl KeptFiles {
     }
 
     /// `None` while members that may have the same copy have yet to report.
-    fn is_contradicted(&self, view: &View, waited: u64) -> Option<bool> {
-        let (keepers, is_late) = (view.equal_copies().count(), waited >= PATIENCE_MS);
+    fn is_contradicted(&self, view: &View, found: Comparison, waited: u64) -> Option<bool> {
+        let (keepers, is_late) = (view.witnesses(found), waited >= PATIENCE_MS);
         if !self.is_strict || keepers == 0 {
             return Some(false);
         }
@@ -259,8 +270,10 @@ impl Member {
             _ => return None,
         };
         let is_comparable = |it: &KeptCopy| it.is_exact && !it.is_outvoted && it.finished > after;
-        let is_due = self.is_crash_safe && !self.kept_files.is_excused;
-        Some(kept.filter(|it| is_due && is_comparable(it))?.finished)
+        let is_due = |copy: &KeptCopy| {
+            (self.is_crash_safe || copy.databases.is_some()) && !self.kept_files.is_excused
+        };
+        Some(kept.filter(|it| is_due(it) && is_comparable(it))?.finished)
     }
 
     /// Rule 86: the steps after the call that [`Self::compare_after`] names.
@@ -279,27 +292,30 @@ impl Member {
                 kept_files.phase = Phase::Comparing(None);
                 CheckStep::Compare
             }
-            Phase::Differing(since) => match kept_files.is_contradicted(view, since) {
-                None => CheckStep::Wait,
-                Some(true) => {
-                    kept_files.phase = Phase::Stopping(None);
-                    CheckStep::StopAndCompare
-                }
-                Some(false) => {
-                    kept_files.phase = Phase::Passed(Finding::OtherFiles);
-                    // A running app's files usually differ from those of one that has shut down.
-                    if view.kept.is_some_and(|it| it.is_terminated) {
-                        CheckStep::Continue
-                    } else {
-                        CheckStep::Warn
+            Phase::Differing(found, since) => {
+                match kept_files.is_contradicted(view, found, since) {
+                    None => CheckStep::Wait,
+                    Some(true) => {
+                        let whole = kept_files.is_contradicted(view, Comparison::OtherFiles, since);
+                        kept_files.phase = Phase::Stopping(whole != Some(true));
+                        CheckStep::StopAndCompare
+                    }
+                    Some(false) => {
+                        kept_files.phase = Phase::Passed(Finding::OtherFiles);
+                        // A running app's files usually differ from those of one that has shut down.
+                        if view.kept.is_some_and(|it| it.is_terminated) {
+                            CheckStep::Tolerate
+                        } else {
+                            CheckStep::Warn
+                        }
                     }
                 }
-            },
-            Phase::Stopping(Some(true)) => {
+            }
+            Phase::Rechecked(true) => {
                 kept_files.is_excused = true;
                 CheckStep::Rebuild
             }
-            Phase::Stopping(_) => CheckStep::Hold,
+            Phase::Stopping(_) | Phase::Rechecked(false) => CheckStep::Hold,
             _ => CheckStep::Continue,
         }
     }

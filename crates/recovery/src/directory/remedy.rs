@@ -8,6 +8,9 @@ use crate::point_votes::REPAIR_INTERVAL_MS;
 /// After so long without a repair, the members that say they serve may include a faulty one.
 pub(super) const STALL_MS: u64 = REPAIR_INTERVAL_MS + 60_000;
 
+/// After so long, too few members may be able to sign an adoption by themselves.
+const UNAIDED_MS: u64 = 30_000;
+
 impl Member {
     /// A later snapshot comes first, then a requested point, and then the apps' files.
     pub fn remedy(&self, view: &View) -> Option<Remedy> {
@@ -18,9 +21,18 @@ impl Member {
         let serving = view.count(|it| it.app == Condition::Serving);
         let differing = view.count(|it| it.app == Condition::Differs) + 1;
         let is_stalled = self.halted.is_some_and(|(_, since)| since >= STALL_MS);
+        let is_adopting =
+            self.adopts_unaided() && self.halted.is_some_and(|(_, since)| since < UNAIDED_MS);
         let needs_files = seat.needs_one_of(differing)
             && differing + serving >= seat.quorum
             && (serving < seat.weak_quorum || is_stalled);
+        // The apps that serve store different data, so no repair will bring an agreed snapshot.
+        let offers = || view.reports().filter_map(|report| report.newest);
+        let is_split = offers().any(|(point, _)| {
+            let there = || offers().filter(move |(other, _)| *other == point);
+            let is_shared = |one| there().filter(|other| *other == one).count() >= seat.weak_quorum;
+            there().count() >= seat.weak_quorum && !there().any(is_shared)
+        });
         let mut copies = view.reports().filter_map(|it| it.kept).chain(view.kept);
         let has_copy = copies.any(|it| self.adoption.is_usable(it.digest));
         let is_agreed = if view.needs_vouchers {
@@ -30,6 +42,8 @@ impl Member {
         };
         Some(if is_agreed {
             Remedy::Fetch
+        } else if is_adopting {
+            Remedy::Wait
         } else if needs_files && (has_copy || serving > 0) {
             Remedy::KeptFiles
         } else if later.len() >= seat.weak_quorum || (needs_files && !later.is_empty()) {
@@ -40,7 +54,7 @@ impl Member {
             Remedy::Wait
         } else if !view.can_request {
             Remedy::Upgrade
-        } else if self.is_crash_safe {
+        } else if self.is_crash_safe && !is_split {
             Remedy::Repair
         } else {
             Remedy::Snapshot

@@ -3,6 +3,7 @@
 use borsh::{BorshDeserialize, BorshSerialize};
 use byzantine_proof::Digest;
 
+use super::Comparison;
 use crate::copies::KeptCopy;
 use crate::point_votes::PointVote;
 use crate::restart_schedule::RestartPlace;
@@ -186,9 +187,9 @@ impl View {
         (self.seat).is_some_and(|it| differing >= it.weak_quorum && it.needs_one_of(differing))
     }
 
-    /// The copies that equal this member's, with that one. None unless they are known to have every
-    /// acknowledged write, and no part of a later one.
-    pub(super) fn equal_copies(&self) -> impl Iterator<Item = KeptCopy> {
+    /// How many copies contradict a replay that differs from this member's in that way, with that one.
+    /// They must be known to have every acknowledged write, and no part of a later one.
+    pub(super) fn witnesses(&self, found: Comparison) -> usize {
         // Rule 89: a page that differs outvotes nearly every app, and says nothing against its files.
         let counts_outvoted = self.needs_vouchers;
         let is_sound = move |it: &KeptCopy| {
@@ -196,6 +197,12 @@ impl View {
         };
         let own = self.kept.filter(is_sound);
         let all = self.reports().filter_map(|it| it.kept).chain(own);
-        all.filter(move |it| is_sound(it) && own.is_some_and(|own| own.digest == it.digest))
+        let by_databases = found == Comparison::OtherDatabases;
+        let is_equal = |one: KeptCopy, other: &KeptCopy| {
+            one.digest == other.digest
+                || (by_databases && one.databases.is_some() && one.databases == other.databases)
+        };
+        all.filter(|copy| is_sound(copy) && own.is_some_and(|own| is_equal(own, copy)))
+            .count()
     }
 }

@@ -31,6 +31,11 @@ impl Call {
         self
     }
 
+    /// Whether it is a write on which the app is known to have failed.
+    pub const fn is_failed_write(&self) -> bool {
+        matches!(self.kind, Kind::Write) && self.certified.has_failed()
+    }
+
     pub(super) const fn has_response(&self) -> bool {
         matches!(self.certified, Certified::Success | Certified::Failure)
     }
@@ -58,12 +63,20 @@ pub enum Certified {
     Success,
     /// A 5xx of the app.
     Failure,
-    /// The 502 for a dropped connection.
-    Dropped,
+    /// A 502 which says that the app has failed, and has no response to compare: the app has dropped
+    /// the connection or given a 502 itself, or its error pages have differed.
+    Broken,
     /// Another 502. The app has often executed such a call.
     Unknown,
     /// Neither a response of the app nor a 5xx.
     Other,
+}
+
+impl Certified {
+    /// Whether the app is known to have failed on the call.
+    pub(super) const fn has_failed(self) -> bool {
+        matches!(self, Self::Failure | Self::Broken)
+    }
 }
 
 /// What a replay does with a call.
@@ -87,7 +100,7 @@ pub enum Reason {
     /// The app does not survive a write that a client may rely on, which must be reported. Never
     /// when strict.
     Lost(Harm),
-    /// It had failed, and a replay with it has differed.
+    /// It had failed, and would now take effect.
     Failed,
     /// It got a 502, other replicas have skipped it, and a replay with it has differed.
     Trial,

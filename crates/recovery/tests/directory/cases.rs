@@ -2,7 +2,7 @@
 
 use byzantine_proof::Digest;
 use byzantine_recovery::directory::{
-    CheckStep, Condition, CopyStep, Event, Held, Member, Report, Seat, Statement, View,
+    CheckStep, Comparison, Condition, CopyStep, Event, Held, Member, Report, Seat, Statement, View,
 };
 use byzantine_recovery::{KeptCopy, LastPoint, PointVote};
 use byzantine_status::Remedy;
@@ -39,7 +39,7 @@ fn with_other_files(is_strict: bool, waited: u64) -> Member {
     member.before_replacing(Held::Unfinished, &View::default());
     member.observe(Event::Started(0));
     assert_eq!(member.compare_after(Some(copy('a'))), Some(5));
-    member.observe(Event::Compared(false));
+    member.observe(Event::Compared(Comparison::OtherFiles));
     member.observe(Event::Elapsed(waited));
     member
 }
@@ -83,18 +83,19 @@ fn a_copy_that_no_replay_has_confirmed_stays_until_a_certified_snapshot() {
 
 #[test]
 fn files_that_a_read_may_have_changed_are_compared_before_and_after_it() {
-    for (is_equal, last) in [
-        (true, CheckStep::Continue),
-        (false, CheckStep::StopAndCompare),
+    use Comparison::{Equal, OtherFiles};
+    for (second, last) in [
+        (Equal, CheckStep::Continue),
+        (OtherFiles, CheckStep::StopAndCompare),
     ] {
         let (mut member, mut view) = (Member::new(true, true), view("aaa"));
         view.kept.as_mut().unwrap().open_read = Some(7);
         member.before_replacing(Held::Unfinished, &view);
         member.observe(Event::Started(0));
-        for (call, is_equal, step) in [(5, false, CheckStep::Continue), (7, is_equal, last)] {
+        for (call, found, step) in [(5, OtherFiles, CheckStep::Continue), (7, second, last)] {
             assert_eq!(member.compare_after(view.kept), Some(call));
             assert_eq!(member.after_replaying(&view), CheckStep::Compare);
-            member.observe(Event::Compared(is_equal));
+            member.observe(Event::Compared(found));
             assert_eq!(member.after_replaying(&view), step);
         }
     }
@@ -154,6 +155,13 @@ fn the_remedy_is_the_first_one_that_can_work() {
         assert_eq!(remedy(true, waited, view), expected, "{peers} {snapshots}");
     }
     assert_eq!(remedy(false, 0, view("+++")), Snapshot);
+    for (snapshots, expected) in [("xyz", Snapshot), ("ssz", Repair)] {
+        let mut view = view("+++");
+        for ((_, report), name) in view.peers.iter_mut().zip(snapshots.bytes()) {
+            report.newest = Some((2, Digest::of(&[name])));
+        }
+        assert_eq!(remedy(true, 0, view), expected, "{snapshots}");
+    }
     let mut earlier = view("+++");
     earlier.can_request = false;
     assert_eq!(remedy(true, 0, earlier), Upgrade);
@@ -203,20 +211,78 @@ fn equal_snapshots_are_awaited_only_if_they_are_agreed() {
 }
 
 #[test]
-fn outvoted_apps_return_to_files_that_a_quorum_has_handed_over() {
-    for (peers, needs_vouchers, is_approved) in [
-        ("aab", true, true),
-        ("abb", true, false),
-        ("aaa", false, false),
+fn only_databases_stop_the_replay_of_an_undeclared_app_and_other_files_need_not_be_equal() {
+    use CheckStep::{Continue, Hold, Rebuild, StopAndCompare, Warn};
+    use Comparison::{OtherDatabases, OtherFiles};
+    for (is_crash_safe, peers, databases, steps) in [
+        (false, "aaa", "rrr", &[(OtherFiles, Continue)][..]),
+        (false, "bcd", "rxy", &[(OtherDatabases, Warn)]),
+        (true, "bcd", "rrr", &[(OtherFiles, Warn)]),
+        (
+            false,
+            "bcd",
+            "rrx",
+            &[(OtherDatabases, StopAndCompare), (OtherDatabases, Hold)],
+        ),
+        (
+            true,
+            "bcd",
+            "rrx",
+            &[(OtherDatabases, StopAndCompare), (OtherFiles, Rebuild)],
+        ),
+        (
+            true,
+            "aaa",
+            "rrr",
+            &[(OtherDatabases, StopAndCompare), (OtherFiles, Hold)],
+        ),
     ] {
-        let (mut member, mut view) = (Member::new(true, true), view(peers));
-        member.observe(Event::Halted(3));
-        (view.app, view.needs_vouchers) = (Condition::Differs, needs_vouchers);
-        let theirs = view.peers.iter_mut().map(|it| &mut it.1.kept);
-        for copy in theirs.chain([&mut view.kept]).flatten() {
-            (copy.is_outvoted, copy.is_handed_over) = (true, true);
+        let (mut member, mut view) = (Member::new(is_crash_safe, true), view(peers));
+        let theirs = view.peers.iter_mut().map(|(_, report)| &mut report.kept);
+        let copies = theirs.chain([&mut view.kept]).flatten();
+        for (copy, rows) in copies.zip(databases.bytes().chain(*b"r")) {
+            copy.databases = Some(Digest::of(&[rows]));
         }
+        member.before_replacing(Held::Unfinished, &view);
+        member.observe(Event::Started(0));
+        assert_eq!(member.compare_after(view.kept), Some(5));
+        assert_eq!(
+            member.compare_after(Some(copy('a'))).is_some(),
+            is_crash_safe
+        );
+        for (found, step) in steps {
+            member.observe(Event::Compared(*found));
+            member.observe(Event::Elapsed(1_000));
+            assert_eq!(member.after_replaying(&view), *step, "{peers} {databases}");
+        }
+    }
+}
+
+#[test]
+fn a_member_approves_its_own_files_only_if_nothing_is_left_to_choose() {
+    let changes: [(fn(&mut View), _); 7] = [
+        (|_| {}, true),
+        (|view| view.kept.as_mut().unwrap().is_outvoted = true, true),
+        (|view| view.kept.as_mut().unwrap().is_saved = false, false),
+        (
+            |view| view.kept.as_mut().unwrap().is_complete = false,
+            false,
+        ),
+        (|view| view.peers.truncate(1), false),
+        (|view| view.needs_vouchers = false, false),
+        (|view| view.pause = Some(5), false),
+    ];
+    for (number, (change, is_approved)) in changes.into_iter().enumerate() {
+        let (mut member, mut view) = (Member::new(true, true), view("aab"));
+        member.observe(Event::Halted(3));
+        (view.app, view.needs_vouchers) = (Condition::Differs, true);
+        change(&mut view);
         member.duty(&view);
-        assert_eq!(member.approved().is_some(), is_approved, "{peers}");
+        assert_eq!(member.approved().is_some(), is_approved, "{number}");
+        if is_approved {
+            assert_eq!(member.remedy(&view), Some(Remedy::Wait));
+            member.observe(Event::Elapsed(30_000));
+            assert_eq!(member.remedy(&view), Some(Remedy::KeptFiles));
+        }
     }
 }

@@ -16,6 +16,7 @@ const CRASH_SAFE: Scenario = Scenario {
     is_disk_full: false,
     writes: 1,
     has_pause: false,
+    is_unaided: false,
 };
 
 fn explore(scenario: Scenario) -> search::Found {
@@ -75,4 +76,16 @@ fn a_pause_that_ends_at_any_step_loses_nothing() {
         ..CRASH_SAFE
     });
     assert!(found.choices > 0, "{found:?}");
+}
+
+#[test]
+fn members_that_adopt_their_files_by_themselves_lose_nothing() {
+    for is_crash_safe in [true, false] {
+        let found = explore(Scenario {
+            is_crash_safe,
+            is_unaided: true,
+            ..CRASH_SAFE
+        });
+        assert!(found.unaided > 0 || !is_crash_safe, "{found:?}");
+    }
 }

@@ -3,7 +3,8 @@
 use byzantine_consensus::{Sequence, UnixMillis};
 use byzantine_proof::Digest;
 use byzantine_recovery::directory::{
-    Approval, CheckStep, Condition, CopyStep, Duty, Event, Held, Member, Report, Seat, View,
+    Approval, CheckStep, Comparison, Condition, CopyStep, Duty, Event, Held, Member, Report, Seat,
+    View,
 };
 use byzantine_recovery::{KeptCopy, LastPoint, RestartPlace};
 
@@ -27,6 +28,7 @@ pub(crate) enum Replay {
 }
 
 #[derive(Debug, Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub(crate) struct Scenario {
     /// Any other app saves only at SIGTERM.
     pub(crate) is_crash_safe: bool,
@@ -36,6 +38,8 @@ pub(crate) struct Scenario {
     pub(crate) writes: u8,
     /// The administrator may pause the service once, and choose any member's files.
     pub(crate) has_pause: bool,
+    /// A quorum gives each response, so members may adopt their files by themselves.
+    pub(crate) is_unaided: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -182,6 +186,11 @@ impl Replica {
         let adopted = self.snapshot.map(|it| it.1).filter(is_adopted);
         view.certified = view.certified.or(adopted.filter(|_| scenario.has_pause));
         view.pause = self.pause;
+        if scenario.is_unaided {
+            let offers = || peers.iter().filter_map(|report| report.newest);
+            let agreed = offers().filter(|one| offers().filter(|other| other == one).count() >= 2);
+            (view.needs_vouchers, view.agreed) = (true, agreed.map(|(call, _)| call).max());
+        }
         (view.staged, view.approval) = (self.staged.map(digest), self.approval);
         view.is_approval_used = matches!(log.last(), Some(Call::Adoption(_)));
         view.tip = Some(RestartPlace::new(end, Sequence(0), UnixMillis(0)));
@@ -202,7 +211,8 @@ impl Replica {
                 next.advance(scenario, (log, &view), memory, applied);
             }
         }
-        next.do_duties(log, &next.view(scenario, log, &[]));
+        let peers = if scenario.is_unaided { peers } else { &[] };
+        next.do_duties(log, &next.view(scenario, log, peers));
         next
     }
 
@@ -348,7 +358,10 @@ impl Replica {
     }
 
     fn check(&mut self, view: &View, applied: u64) {
-        let compared = Event::Compared(self.kept.is_some_and(|it| it.0 == self.files));
+        let compared = Event::Compared(match self.kept {
+            Some((files, ..)) if files == self.files => Comparison::Equal,
+            _ => Comparison::OtherFiles,
+        });
         match self.member.after_replaying(view) {
             CheckStep::Compare => self.member.observe(compared),
             CheckStep::StopAndCompare => {
@@ -391,7 +404,7 @@ impl Replica {
         }
     }
 
-    /// No duty depends on the peers here, so they follow each step at once.
+    /// They follow each step at once.
     pub(crate) fn do_duties(&mut self, log: &[Call], view: &View) {
         while let Some(duty) = self.member.duty(view) {
             match duty {

@@ -48,6 +48,8 @@ pub(crate) struct Found {
     states: usize,
     steps: usize,
     pub(crate) adoptions: usize,
+    /// Those that no administrator has approved.
+    pub(crate) unaided: usize,
     pub(crate) stopped_apps: usize,
     pub(crate) choices: usize,
 }
@@ -210,7 +212,8 @@ impl Search {
         self.with_all(State { log, ..state }, |_| {})
     }
 
-    /// Crashes, and the writes of clients. With the faulty member, one correct app acknowledges a write.
+    /// Crashes, and the writes of clients. With the faulty member, one correct app acknowledges a write,
+    /// or two where that takes a quorum.
     fn faults(&mut self, state: State) {
         let (scenario, end) = (self.scenario, self.log(state).len() as u64);
         let is_current = |it: &&Replica| it.state().is_some_and(|it| it.1 == end);
@@ -237,7 +240,7 @@ impl Search {
                 >= if scenario.replay == Replay::Drops {
                     3
                 } else {
-                    1
+                    1 + usize::from(scenario.is_unaided)
                 }
         {
             let next = self.with_call(state, Call::Write);
@@ -327,6 +330,8 @@ impl Search {
             let signers = statements.iter().filter(|it| **it == one).count();
             if let (Some(Statement::Adoption { digest, .. }), 2..) = (one, signers) {
                 self.found.adoptions += 1;
+                let is_unaided = self.members(state).iter().all(|own| own.approval.is_none());
+                self.found.unaided += usize::from(is_unaided);
                 let next = self.with_call(state, Call::Adoption(files_of(digest)));
                 self.reach(state, next, if signers == 3 { ANY } else { 0 }, false);
             }

@@ -134,7 +134,7 @@ fn call(ordinal: u64, letter: u8, is_void: bool) -> Call {
     let certified = match letter {
         b'w' | b'r' => Certified::Success,
         b'x' => Certified::Failure,
-        b'-' => Certified::Dropped,
+        b'-' => Certified::Broken,
         b'?' => Certified::Unknown,
         b'p' | b'q' => Certified::Pending,
         _ => Certified::Other,
@@ -191,6 +191,8 @@ impl Replica {
             inputs.extend([Input::StoresAndCrashes, Input::ExitsAfter]);
             if b"wrx".contains(&letter) {
                 inputs.extend([Input::Differs, Input::Fails]);
+            } else if letter == b'-' && self.planner.collects_failed_writes() {
+                inputs.push(Input::Differs);
             }
             return inputs;
         }
@@ -257,6 +259,10 @@ impl Replica {
             let phase = self.phase;
             match phase {
                 Phase::Planning if self.applied < self.last() => self.plan(setup, trace),
+                Phase::Planning if self.planner.needs_another_replay() => {
+                    self.observe(Event::Stopped);
+                    self.rebuild(setup, trace);
+                }
                 Phase::Planning | Phase::Serving if self.review(setup, trace) => {}
                 Phase::Planning => {
                     self.observe(Event::UpToDate);
@@ -343,7 +349,9 @@ impl Replica {
         if let Some(remedy) = self.planner.judge(call, difference) {
             return self.stop(setup, remedy, trace);
         }
-        trace.push(Act::Reports);
+        if !self.planner.is_collecting() {
+            trace.push(Act::Reports);
+        }
         self.pass();
     }
 
@@ -357,7 +365,7 @@ impl Replica {
             self.culprits.insert(culprit);
             self.remove_data_from(culprit);
             self.rebuild(setup, trace);
-        } else if self.planner.retry(String::new(), self.last()).is_ok() {
+        } else if self.planner.retry(String::new()).is_ok() {
             self.rebuild(setup, trace);
         } else {
             self.phase = Phase::Halted((remedy == Remedy::Void).then_some(self.applied + 1));

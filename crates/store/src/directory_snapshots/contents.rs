@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use byzantine_base::error::SnapshotError;
 use byzantine_proof::Digest;
+use byzantine_recovery::directory::Comparison;
 use byzantine_status::FileGroup;
 
 use super::kept::NO_POINT;
@@ -17,12 +18,18 @@ const SHOWN_PATHS: usize = 5;
 /// How many bytes of its path name a group.
 const NAME_BYTES: usize = 100;
 
+/// How each database of `SQLite` begins.
+pub const SQLITE_HEADER: &[u8; 16] = b"SQLite format 3\0";
+
+/// Its length is a multiple of this.
+const LEAST_PAGE_BYTES: u64 = 512;
+
 impl DirectorySnapshots {
-    /// The first paths at which the roots differ from the kept files, as printable text. The app may
-    /// be running, so this leaves no trace that the next capture could see.
-    pub fn differences_from_kept(&self) -> Result<Vec<String>, SnapshotError> {
+    /// How the roots compare with the kept files, and the first paths at which they differ, as printable
+    /// text. The app may be running, so this leaves no trace that the next capture could see.
+    pub fn compare_with_kept(&self) -> Result<(Comparison, Vec<String>), SnapshotError> {
         let Some(kept) = self.kept() else {
-            return Ok(Vec::new());
+            return Ok((Comparison::Equal, Vec::new()));
         };
         let mut roots = Roots::new(&self.settings, &self.directory)?;
         roots.prepare(false)?;
@@ -37,7 +44,57 @@ impl DirectorySnapshots {
             }
             listing
         });
-        Ok(kept.differences(&present).take(SHOWN_PATHS).collect())
+        let (databases, mut replayed) = (self.databases(kept.clone())?, present.clone());
+        for (root, tree) in &mut replayed.0 {
+            let names = databases.0.get(root);
+            let is_kept = |path: &[u8]| names.is_some_and(|names| names.contains_key(path));
+            let has_rows = |node: &Node| node.content().is_some_and(|content| content.bytes > 0);
+            tree.retain(|path, node| {
+                is_kept(path) || (has_rows(node) && database_of(path).is_some_and(is_kept))
+            });
+        }
+        for (found, kept, present) in [
+            (Comparison::OtherDatabases, &databases, &replayed),
+            (Comparison::OtherFiles, &kept, &present),
+        ] {
+            let paths: Vec<_> = kept.differences(present).take(SHOWN_PATHS).collect();
+            if !paths.is_empty() {
+                return Ok((found, paths));
+            }
+        }
+        Ok((Comparison::Equal, Vec::new()))
+    }
+
+    /// Names the content of the databases in a copy, if it has any.
+    pub(super) fn digest_of_databases(
+        &self,
+        copy: &Summary,
+    ) -> Result<Option<Digest>, SnapshotError> {
+        let databases = self.databases(contents(self.listing(copy)?))?;
+        Ok((!databases.0.is_empty()).then(|| Digest::of(&databases.encode())))
+    }
+
+    /// Leaves only the databases of `SQLite` and their journals. A journal is known by its name, since its
+    /// database may still be that of the base.
+    fn databases(&self, listing: Listing) -> Result<Listing, SnapshotError> {
+        let mut databases = Listing::default();
+        for (root, tree) in listing.0 {
+            for (path, node) in tree {
+                let Some(content) = node.content().filter(|content| content.bytes > 0) else {
+                    continue;
+                };
+                let first = content.chunks.first();
+                let first = first.filter(|_| content.bytes.is_multiple_of(LEAST_PAGE_BYTES));
+                let first = first.map(|chunk| self.chunks.read(chunk)).transpose()?;
+                if database_of(&path).is_some()
+                    || first.is_some_and(|bytes| bytes.starts_with(SQLITE_HEADER))
+                {
+                    let tree = databases.0.entry(root.clone()).or_default();
+                    tree.insert(path, node);
+                }
+            }
+        }
+        Ok(databases)
     }
 
     /// The files of a copy in groups, which have the same numbers on every replica.
@@ -65,6 +122,12 @@ impl DirectorySnapshots {
         };
         Ok(groups.into_iter().map(described).collect())
     }
+}
+
+/// The database of which `path` is the write-ahead log or the rollback journal.
+fn database_of(path: &[u8]) -> Option<&[u8]> {
+    path.strip_suffix(b"-wal")
+        .or_else(|| path.strip_suffix(b"-journal"))
 }
 
 /// Leaves out what holds no data: times, and the indexes of write-ahead logs.

@@ -68,6 +68,8 @@ pub(super) struct Copies {
     promised: Record<Vec<(Summary, u64)>>,
     /// The copy that the administrator has approved, once all its chunks are here.
     staged: Option<Summary>,
+    /// The last copy whose databases were looked for, and their digest if it has any.
+    databases: Option<(Digest, Option<Digest>)>,
 }
 
 impl Summary {
@@ -118,6 +120,7 @@ impl Copies {
             ended: ending_in(store),
             promised: Record::load(store.join("promised"))?,
             staged: None,
+            databases: None,
         })
     }
 
@@ -218,10 +221,22 @@ impl DirectorySnapshots {
             Some(Ended::Reading(call)) => copy.open_read = Some(call),
             ended => copy.is_saved |= ended.is_some(),
         }
-        copy.is_handed_over = copies.ended() == Some(Ended::HandedOver);
         copy.is_exact &= copies.ended() != Some(Ended::AtPoint);
         copy.is_complete = self.failed_writes_of(copy.digest).is_empty();
+        let databases = copies.databases.filter(|(name, _)| *name == copy.digest);
+        copy.databases = databases.and_then(|(_, digest)| digest);
         Some(copy)
+    }
+
+    /// Finds the databases in the kept files, for [`Self::kept_copy`]. It blocks once for each copy.
+    pub fn find_kept_databases(&self) {
+        let known = lock(&self.copies).databases.map(|(name, _)| name);
+        let copy = self.kept().map(|kept| kept.summary);
+        if let Some(copy) = copy.filter(|copy| Some(copy.digest()) != known) {
+            // A copy that cannot be read is of no use for a comparison.
+            let digest = self.digest_of_databases(&copy).ok().flatten();
+            lock(&self.copies).databases = Some((copy.digest(), digest));
+        }
     }
 
     /// Records how the app of the copy that was just made has ended.
@@ -280,6 +295,8 @@ impl DirectorySnapshots {
 
 #[cfg(test)]
 mod tests {
+    use byzantine_recovery::directory::Comparison;
+
     use super::*;
     use crate::directory_snapshots::tests::{Replica, point};
 
@@ -420,8 +437,31 @@ mod tests {
             file.set_modified(std::time::UNIX_EPOCH).unwrap();
             keep(&replica).unwrap();
             replica.store.restore().unwrap();
-            assert_eq!(replica.store.differences_from_kept().unwrap(), differences);
+            assert_eq!(replica.store.compare_with_kept().unwrap().1, differences);
         }
+    }
+
+    #[test]
+    fn databases_are_known_by_their_content_and_compared_with_their_logs() {
+        let database = format!("SQLite format 3\0{:496}", "");
+        let digests = ["first", "second"].map(|line| {
+            let replica = Replica::new();
+            replica.write("rows", &database);
+            replica.write("rows-wal", "acknowledged");
+            replica.write("report.db", line);
+            keep(&replica).unwrap();
+            replica.store.find_kept_databases();
+            for (path, expected) in [
+                ("rows-shm", Comparison::OtherFiles),
+                ("report.db", Comparison::OtherFiles),
+                ("rows-wal", Comparison::OtherDatabases),
+            ] {
+                replica.write(path, "other");
+                assert_eq!(replica.store.compare_with_kept().unwrap().0, expected);
+            }
+            replica.store.kept_copy().unwrap().databases.unwrap()
+        });
+        assert_eq!(digests[0], digests[1]);
     }
 
     #[test]

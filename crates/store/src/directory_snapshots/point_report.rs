@@ -35,6 +35,10 @@ pub struct PointReport {
     /// The member's kept files, and the first acknowledged write that follows them, or else the
     /// first that their app has failed.
     pub kept: Option<(Kept, Option<u64>)>,
+    /// Names the databases among those files. It is sent after the other fields, and only to
+    /// releases that know it.
+    #[borsh(skip)]
+    pub databases: Option<Digest>,
 }
 
 /// The latest point reports of the other members.
@@ -72,7 +76,7 @@ impl PointReport {
         report.statement = self.signed.as_ref().map(|it| it.statement);
         report.kept = self.kept.as_ref().map(|(kept, lacks)| {
             let mut copy = kept.judged(sender.0);
-            copy.is_complete = lacks.is_none();
+            (copy.is_complete, copy.databases) = (lacks.is_none(), self.databases);
             copy
         });
         report

@@ -180,9 +180,9 @@ async fn a_stop_and_a_backup_need_no_command() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long"]
-async fn after_all_pods_are_killed_the_advised_command_restores_every_write() {
+async fn after_all_pods_are_killed_every_write_returns_without_a_command() {
     let mut accounts = Accounts::start("e2e-replay-killed").await;
-    let (service, node, killed) = (&accounts.service, &accounts.node, accounts.pods());
+    let (node, killed) = (&accounts.node, accounts.pods());
     // A launcher kills its app when the sidecar is gone. A deletion alone would be an orderly stop.
     std::thread::scope(|scope| {
         for pod in &killed {
@@ -190,19 +190,13 @@ async fn after_all_pods_are_killed_the_advised_command_restores_every_write() {
         }
     });
     kubectl(&accounts.namespace, &["delete", "pods", "--all"]);
-    let command = eventually("the condition names a command", LIMIT, || {
-        let message = service.condition("Ready").map(|it| it.message);
-        advice_in(message.unwrap_or_default())
-    });
-    let words = command.split_whitespace().skip(1).chain(["--yes"]);
-    says(&byz(words), 0, &[]);
     accounts.are_replaced(&killed);
     accounts.has_every_write().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "long"]
-async fn after_two_volumes_are_lost_the_advised_commands_restore_the_last_write() {
+async fn after_two_volumes_are_lost_a_recovery_restores_the_last_write() {
     let mut accounts = Accounts::empty("e2e-replay-lost");
     let behavior = accounts.service.object()["status"]["behavior"].take();
     assert_eq!(behavior, HttpSettings::LATEST_BEHAVIOR);
@@ -219,12 +213,6 @@ async fn after_two_volumes_are_lost_the_advised_commands_restore_the_last_write(
         "No acknowledged request is lost",
     ];
     says(&recovered, 0, &plan);
-    let command = eventually("`byz status` names a command", LIMIT * 2, || {
-        advice_in(byz(["status", service.name(), "-n", service.namespace()]).output)
-    });
-    let words = command.split_whitespace().skip(1).chain(["--yes"]);
-    says(&byz(words), 0, &["f+1 replicas agree"]);
-
     serves_in(service, 1);
     holder.refuses(service);
     holder.accept(&digest(&recovered), &[]);
@@ -233,11 +221,4 @@ async fn after_two_volumes_are_lost_the_advised_commands_restore_the_last_write(
     let listed = serde_json::from_str::<Vec<String>>(&holder.read("/accounts").output);
     assert_eq!(listed.expect("it is a list of names"), accounts.owners);
     replicas::all_agree(service).await;
-}
-
-/// The command in a message that continues from the kept files, or else the message.
-fn advice_in(message: String) -> Result<String, String> {
-    let mut quoted = message.split('`').skip(1).step_by(2);
-    let command = quoted.find(|it| it.starts_with("byz recover") && it.contains("--from-files"));
-    command.map(str::to_owned).ok_or(message)
 }

@@ -101,20 +101,7 @@ async fn an_audit_is_undecided_from_an_adoption_on_and_reports_an_earlier_differ
     write(&mut service, "/dated", 2..3).await;
     fs::write(&expired, "").unwrap();
     service.kill_everything();
-    service.spawn();
-    for replica in service.replicas() {
-        let points = async || service.status(replica).await?.directory?.points;
-        let copies = async || Some(points().await?.copies.len());
-        until("all copies are kept", copies, |it| *it == Some(4)).await;
-    }
-    for replica in service.replicas() {
-        let differs = async || Some(service.status(replica).await?.app.replay_mismatch);
-        until("the replay differs", differs, |it| *it == Some(true)).await;
-    }
-    let data = service.data().display().to_string();
-    let recover = move || byz(["recover", "--data", &data, "--from-files", "--yes"]);
-    let recovered = tokio::task::spawn_blocking(recover).await.unwrap();
-    assert_eq!(recovered.code, Some(0), "{recovered:#?}");
+    service.start().await;
     write(&mut service, "/", 3..5).await;
     service.stop().await;
 

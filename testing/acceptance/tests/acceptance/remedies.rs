@@ -50,7 +50,7 @@ async fn any_other_app_is_repaired_by_the_advised_snapshot() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stopped_service_continues_from_its_files_at_the_next_start() {
-    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    let mut notes = Notes::with_two_equal_copies().await;
     notes.service.kill_everything();
     let early = notes.run("byz recover --data DIR --from-files --yes").await;
     assert_eq!(early.code, Some(1), "{early:#?}");
@@ -67,7 +67,7 @@ async fn a_stopped_service_continues_from_its_files_at_the_next_start() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_running_service_continues_from_its_files_with_the_same_policy() {
-    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    let mut notes = Notes::with_two_equal_copies().await;
     let policy = notes.service.policy();
     let command = notes.lose_all_apps().await;
     let void = notes.run("byz void 3.0 --data DIR").await;
@@ -91,7 +91,7 @@ async fn a_running_service_continues_from_its_files_with_the_same_policy() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn on_plain_hosts_it_takes_the_administrators_of_a_quorum() {
-    let mut notes = Notes::with_an_expired_write(CRASH_SAFE).await;
+    let mut notes = Notes::with_two_equal_copies().await;
     notes.lose_all_apps().await;
     let of = |it| format!("byz recover --config DIR/replica-{it}/sidecar.json --from-files --yes");
     let first = notes.run(&format!("{} --timeout=1s", of(0))).await;
@@ -313,6 +313,16 @@ impl Notes {
     /// Five notes, of which a replay refuses the third.
     async fn with_an_expired_write(options: &[&str]) -> Self {
         Self::start(options).await.expire().await
+    }
+
+    /// The same of a crash-safe app, with too few equal copies to continue without an administrator.
+    async fn with_two_equal_copies() -> Self {
+        let notes = Self::with_an_expired_write(CRASH_SAFE).await;
+        for replica in [2, 3] {
+            let files = notes.service.replica_directory(replica).join("app");
+            fs::write(files.join("writer"), [replica]).unwrap();
+        }
+        notes
     }
 
     /// Before adoption: it keeps that version until the test allows another.

@@ -25,6 +25,7 @@ mod records;
 mod remedies;
 mod replays;
 mod restart_points;
+mod resuming;
 mod stopping;
 mod tentative;
 mod unread_bodies;

@@ -23,6 +23,8 @@ use crate::restart_points::{
 
 const DATABASE: &str = "notes.db";
 
+const ADOPTED: &str = "the service continues from kept files";
+
 const JOURNAL: &str = "notes.db-wal";
 
 #[test]
@@ -71,7 +73,7 @@ fn an_app_that_starts_only_on_its_data_continues_from_its_files() {
         for replica in notes.service.replicas() {
             notes.service.kill(replica, Part::App);
         }
-        notes.continue_without_loss(&notes.kept_files(0..4).await);
+        notes.service.printed(ADOPTED).await;
         notes.has(5).await;
     });
 }
@@ -95,7 +97,7 @@ fn a_stop_does_not_make_a_reported_difference_final() {
 #[test]
 fn a_copy_that_lacks_a_write_is_used_only_if_its_loss_is_accepted() {
     run(async {
-        let mut notes = Notes::with_an_expired_write(crash_safe()).await;
+        let mut notes = Notes::with_an_expired_write(undeclared()).await;
         notes.service.pause(3);
         notes.write("/").await;
         let copies = notes.lose_all_apps().await;
@@ -189,8 +191,8 @@ fn a_folder_that_is_too_deep_for_a_snapshot_does_not_cost_the_files() {
         let mut notes = Notes::with_an_expired_write(crash_safe()).await;
         notes.write("/deep").await;
         notes.settle(0..4).await;
-        let copies = notes.lose_all_apps().await;
-        notes.continue_without_loss(&copies);
+        notes.service.kill_everything().await;
+        notes.service.start().await;
         notes.has(6).await;
     });
 }
@@ -199,10 +201,9 @@ fn a_folder_that_is_too_deep_for_a_snapshot_does_not_cost_the_files() {
 fn a_replay_with_equal_responses_and_other_files_does_not_serve() {
     run(async {
         let mut notes = Notes::with_an_expired_quiet_write().await;
-        let copies = notes.lose_all_apps().await;
-        let detail = notes.service.status(0).await.unwrap().app.detail;
-        assert!(detail.contains("/notes.db"), "{detail}");
-        notes.continue_without_loss(&copies);
+        notes.service.kill_everything().await;
+        notes.service.start().await;
+        notes.service.printed("They differ in /notes.db").await;
         notes.has(1).await;
     });
 }
@@ -236,10 +237,9 @@ fn a_read_that_is_under_way_at_a_crash_neither_stops_the_service_nor_hides_a_los
             notes.service.kill_everything().await;
             notes.service.faults.add("expired");
             notes.service.spawn();
-            if write == "/quiet" {
-                notes.continue_without_loss(&notes.kept_files(0..4).await);
-            }
             notes.has(1).await;
+            let has_adopted = notes.service.console().contains(ADOPTED);
+            assert_eq!(has_adopted, write == "/quiet");
         }
     });
 }

@@ -7,7 +7,8 @@ use std::rc::Rc;
 
 use byzantine_consensus::{Digest, Sequence, UnixMillis};
 use byzantine_recovery::directory::{
-    Approval, CheckStep, Condition, CopyStep, Duty, Event, Held, Member, Obstacle, Seat, View,
+    Approval, CheckStep, Comparison, Condition, CopyStep, Duty, Event, Held, Member, Obstacle,
+    Seat, View,
 };
 use byzantine_recovery::{
     DirectoryRetention, DirectoryStanding, LastPoint, PointCause, PointFinder, RestartPlace,
@@ -15,7 +16,7 @@ use byzantine_recovery::{
 
 use super::{
     CRASH_IN_PAUSE, Captured, DIFFERS, FILES_FETCHED, FILES_OFFERED, FILES_PINNED, Files,
-    Instruction, Kept, Kind, Offer, PAUSE_REPEATED, REFUSED, REPAIRED, RESUMED, Report, Service,
+    Instruction, Kept, Kind, Offer, PAUSE_REPEATED, REFUSED, REPAIRED, RESUMED, Report, SIGNED_UNAIDED, Service,
     Statement, TRUSTED_SNAPSHOT,
 };
 use crate::world::replica_id;
@@ -169,8 +170,10 @@ impl Replica {
         self.pinned.retain(|(after, _)| *after >= decided);
         self.do_duties(service);
         let view = self.view(service);
-        if let Some(Err(Obstacle::Lacks(_))) = self.member.endorsement(&view) {
-            service.events.push(REFUSED);
+        match self.member.endorsement(&view) {
+            Some(Err(Obstacle::Lacks(_))) => service.events.push(REFUSED),
+            Some(Ok(_)) if self.approval.is_none() => service.events.push(SIGNED_UNAIDED),
+            _ => {}
         }
         let (said, offer) = (self.member.report(&view), |it: &Snapshot| {
             (it.offer(), it.is_certified)
@@ -229,6 +232,7 @@ impl Replica {
             UnixMillis(0),
         ));
         (view.can_request, view.time) = (true, self.now);
+        view.needs_vouchers = service.has_quorum_responses;
         view
     }
 
@@ -346,7 +350,11 @@ impl Replica {
         if compare_after == Some(self.passed) {
             let is_equal = files.writes == kept.content.files.writes;
             if self.member.after_replaying(&self.view(service)) == CheckStep::Compare {
-                self.member.observe(Event::Compared(is_equal));
+                self.member.observe(Event::Compared(if is_equal {
+                    Comparison::Equal
+                } else {
+                    Comparison::OtherFiles
+                }));
             }
             if !is_equal {
                 self.halt(self.passed);

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::Path;
 
-use byzantine_store::directory_snapshots::is_database_name;
+use byzantine_store::directory_snapshots::{SQLITE_HEADER, is_database_name};
 
 use super::super::journals;
 use super::super::store::digest_of;
@@ -12,8 +12,6 @@ use super::super::tree::{Content, Tree};
 
 /// The beginnings of the names that `LevelDB` and `RocksDB` use beside those of their data files.
 const LEVELDB_NAMES: [&str; 5] = ["CURRENT", "IDENTITY", "LOCK", "LOG", "OPTIONS-"];
-
-const SQLITE_HEADER: &[u8; 16] = b"SQLite format 3\0";
 
 /// Whether a path belongs to a database that the app in `root` has written.
 pub(super) fn is_written(root: &Path, path: &Path, recorded: [&Tree; 2]) -> bool {
@@ -60,7 +58,7 @@ pub(super) fn has_database_name(path: &Path) -> bool {
     is_database_name(&name) || name.ends_with(".duckdb") || journals::database_of(path).is_some()
 }
 
-fn is_sqlite(file: &Path) -> bool {
+pub(crate) fn is_sqlite(file: &Path) -> bool {
     let mut header = [0; SQLITE_HEADER.len()];
     // Opening a pipe would wait for a writer.
     let opened = file.is_file().then(|| File::open(file).ok()).flatten();

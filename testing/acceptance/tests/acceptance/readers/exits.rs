@@ -18,15 +18,17 @@ async fn a_write_that_follows_a_read_and_ends_the_app_after_a_varying_delay_is_n
     let client = service.client();
     write_and_read(&client, 0..2).await;
     page(&client, Call::post("/explode", &json!(0), new_key())).await;
-    for replica in service.replicas() {
-        let stopped = async || {
-            let app = service.status(replica).await?.app;
-            app.replay_mismatch.then_some(app.detail)
-        };
-        let detail = within(Duration::from_mins(10), "the replay stops", stopped).await;
-        assert!(detail.contains("POST /explode (request"), "{detail}");
-        assert!(detail.contains("after its response"), "{detail}");
-    }
+    let stopped = async || {
+        let log = fs::read_to_string(service.replica_directory(0).join("sidecar.log")).ok()?;
+        let mut lines = log.lines();
+        let named = lines.find(|line| line.contains("POST /explode (request"));
+        named.map(str::to_owned)
+    };
+    let detail = within(Duration::from_mins(10), "the replay stops", stopped).await;
+    assert!(detail.contains("after its response"), "{detail}");
+    // The app is crash-safe, and its files have the write.
+    service.printed("continues from kept files").await;
+    page(&client, write()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

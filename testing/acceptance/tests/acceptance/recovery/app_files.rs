@@ -43,8 +43,7 @@ async fn every_member_gets_the_files_that_the_survivors_have_in_common() {
     let recovered = recover(&notes.service, &["--yes"]);
     says(&recovered, 0, &[LOSSLESS]);
     assert_eq!(notes.kept(), vec![notes.kept()[0].clone(); 4]);
-    let adopted = notes.continue_as_advised(&recovered).await;
-    says(&adopted, 0, &["f+1 replicas agree"]);
+    notes.continue_as_advised(&recovered).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -75,7 +74,7 @@ async fn survivors_whose_files_differ_keep_their_own() {
     assert_eq!(recovered.output.contains(LOSSLESS), !is_carried);
     assert_eq!(notes.kept().len(), 2);
     let adopted = notes.continue_as_advised(&recovered).await;
-    says(&adopted, 0, &["trusts replica 0"]);
+    says(&adopted.unwrap(), 0, &["trusts replica 0"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -178,8 +177,13 @@ impl Notes {
         fs::write(self.faults.path().join("expired"), "").unwrap();
     }
 
+    /// Only replicas 1 and 2 keep equal files, so none are adopted.
     async fn fail_to_replay(&mut self) {
         self.lose(&[]);
+        for replica in [0, 3] {
+            let files = self.service.replica_directory(replica).join("app");
+            fs::write(files.join("writer"), [replica]).unwrap();
+        }
         self.service.spawn();
         self.all_list(4).await;
     }
@@ -200,23 +204,25 @@ impl Notes {
         self.service.replicas().filter_map(read).collect()
     }
 
-    /// Starts the recovered service, runs the command that `byz status` names, and finds every note.
-    async fn continue_as_advised(&mut self, plan: &Ran) -> Ran {
+    /// Starts the recovered service, and finds every note. Unless all members have got the same files,
+    /// that takes the command that `byz status` names.
+    async fn continue_as_advised(&mut self, plan: &Ran) -> Option<Ran> {
         self.client.accept_recovery(digest(plan)).await;
         let (data, copies) = (text(&self.service.data()), self.kept().len());
         self.service.spawn();
-        self.all_list(copies).await;
-        let advice = format!("`byz recover --data {data} --from-files`");
-        let status = async || byz(["status", "--data", &data]).output;
-        until("it is advised", status, |it| it.contains(&advice)).await;
-        // Fewer copies are those of survivors whose files differ, so one of them is trusted.
-        let consent = if copies == 4 {
-            "--yes"
-        } else {
-            "--accept-loss"
-        };
-        let adopted = recover(&self.service, &["--from-files", consent]);
-        says(&adopted, 0, &[]);
+        let mut adopted = None;
+        if copies < 4 {
+            self.all_list(copies).await;
+            let advice = format!("`byz recover --data {data} --from-files`");
+            let status = async || byz(["status", "--data", &data]).output;
+            until("it is advised", status, |it| it.contains(&advice)).await;
+            let ran = recover(&self.service, &["--from-files", "--accept-loss"]);
+            says(&ran, 0, &[]);
+            adopted = Some(ran);
+        }
+        for replica in self.service.replicas() {
+            self.service.ready(replica).await;
+        }
         self.write("/").await;
         adopted
     }
