@@ -12,6 +12,7 @@ mod command;
 mod configuration;
 mod creation;
 mod credentials;
+mod databases;
 mod directory;
 mod error;
 mod flags;
@@ -53,6 +54,7 @@ use byzantine_cli_base::output;
 use byzantine_host::console::Console;
 use byzantine_host::project::{Base, ProjectArguments};
 use byzantine_proof::Configuration;
+use byzantine_resource::StateType;
 use changes::Changes;
 use clap::Args;
 use directory::{Claim, Established, RunDirectory};
@@ -64,6 +66,7 @@ use shared::{Phase, Shared};
 pub(crate) use sidecar::{SidecarArguments, execute as sidecar};
 use supervisor::Supervisor;
 use tokio::sync::watch;
+use tokio::task::block_in_place;
 use version::{Intent, Version};
 
 use crate::error::CliError;
@@ -210,6 +213,7 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
         },
         None => plan,
     };
+    ports::await_earlier_sidecars(&plan).await;
     let ports = ports::reserve(&plan)?;
     let Established {
         run,
@@ -227,7 +231,17 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     if let Some(warning) = launch::launcher_warning(next.as_ref().unwrap_or(&serving))? {
         output::warn(warning);
     }
+    let is_memory =
+        |version: &Version| version.plan.service.spec.app.state.kind == StateType::Memory;
+    if is_memory(&serving) {
+        let (observed, members) = (databases::Observed::default(), run.membership());
+        for replica in 0..members.n() {
+            block_in_place(|| observed.add(&serving.run, replica, members.order_quorum()))?;
+        }
+    }
+    let is_unstated = !plan.has_manifest && arguments.service.state.is_none();
     let started = Start {
+        suggests_directory: is_unstated && next.is_none() && is_memory(&serving),
         plan,
         run,
         ports,
@@ -249,6 +263,8 @@ struct Start {
     changes: Option<Changes>,
     /// Sentences about what could make a replay differ.
     suspects: Vec<String>,
+    /// Whether the app has the state type `Memory` only by default.
+    suggests_directory: bool,
 }
 
 /// Runs the processes until the run ends.
@@ -282,6 +298,14 @@ async fn supervise(start: Start, is_quiet: bool) -> Result<ExitCode, CliError> {
     );
     let relaying = relay.map(|it| it.run(members.subscribe(), console.clone(), phase.subscribe()));
     let (relaying, announceable) = (relaying.map(tokio::spawn), watcher.announceable());
+    let copy = start.serving.run.project_copy(0);
+    if let Some(copy) = copy.filter(|_| start.suggests_directory) {
+        tokio::spawn(databases::suggest_directory(
+            copy,
+            watcher.calls(),
+            console.clone(),
+        ));
+    }
     let watching = tokio::spawn(watcher.run(start.suspects, phase.subscribe()));
     isolation::watch(&plan, &run, ports.apps(), &console, phase.subscribe());
     let supervisor = Supervisor::new(shared, ports);

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use byzantine_cli_base::files::paths::{LOCK_FILE, NEXT_VERSION_FILE};
 
-/// Whether a `byz run` holds the directory.
+/// Whether a `byz run` holds this data directory, or a sidecar this ledger directory.
 pub(crate) fn is_running(directory: &Path) -> bool {
     let lock = File::open(directory.join(LOCK_FILE));
     lock.is_ok_and(|lock| matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)))

@@ -249,6 +249,14 @@ impl ProcessMonitor {
                     if !self.shared.has_given_up() {
                         process.show_output();
                     }
+                    if let Some(app) = self
+                        .app
+                        .as_ref()
+                        .filter(|app| app.state == StateType::Memory)
+                    {
+                        let run = &app.place.version.run;
+                        self.shared.observe_databases(run, self.replica).await;
+                    }
                     self.stop(process).await;
                     return Ok(());
                 }

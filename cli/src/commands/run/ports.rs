@@ -2,13 +2,21 @@
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::time::{Duration, Instant};
+
+use byzantine_cli_base::files::paths::ReplicaDirectory;
+use byzantine_cli_base::output;
 
 use super::error::RunError;
 use super::plan::Plan;
 use crate::error::CliError;
+use crate::service::activity::is_running;
 
 /// What a sidecar listens for, by the distance from its gateway's port.
 const PURPOSES: [&str; 3] = ["gateway port", "peer port", "admin port"];
+
+/// How long the sidecars of a killed run may take to finish their requests.
+const EARLIER_SIDECARS: Duration = Duration::from_secs(45);
 
 /// The ports of one run.
 #[derive(Debug, Clone)]
@@ -31,6 +39,19 @@ impl Ports {
 
     pub(super) fn apps(&self) -> Vec<u16> {
         self.apps.values().copied().collect()
+    }
+}
+
+/// Waits for the sidecars of a run that was killed, which still have their ports.
+pub(super) async fn await_earlier_sidecars(plan: &Plan) {
+    let ledger = |replica| ReplicaDirectory::of(&plan.directory, replica).ledger();
+    let remain = || (0..plan.replicas()).any(|replica| is_running(&ledger(replica)));
+    let began = Instant::now();
+    if remain() {
+        output::note("waiting for the sidecars of the last run to stop");
+    }
+    while remain() && began.elapsed() < EARLIER_SIDECARS {
+        tokio::time::sleep(Duration::from_millis(100)).await;
     }
 }
 

@@ -111,6 +111,7 @@ pub(super) struct Watcher {
     readers: usize,
     ready: watch::Sender<bool>,
     announceable: watch::Sender<bool>,
+    calls: watch::Sender<Option<u64>>,
     relay_port: Option<u16>,
 }
 
@@ -132,6 +133,7 @@ impl Watcher {
             members,
             ready: watch::Sender::new(false),
             announceable: watch::Sender::new(false),
+            calls: watch::Sender::new(None),
             relay_port: run.relay_port(),
         }
     }
@@ -139,6 +141,11 @@ impl Watcher {
     /// Becomes true when a quorum first serves.
     pub(super) fn ready(&self) -> watch::Receiver<bool> {
         self.ready.subscribe()
+    }
+
+    /// The number of calls so far, once the service has been announced as ready.
+    pub(super) fn calls(&self) -> watch::Receiver<Option<u64>> {
+        self.calls.subscribe()
     }
 
     /// The service is announced as ready only once this is true.
@@ -202,6 +209,8 @@ impl Watcher {
             self.console
                 .status(&self.status_line(&statuses, now.saturating_sub(executed)));
             executed = now;
+            let highest = statuses.present().map(|status| status.ordinal).max();
+            self.calls.send_replace(highest.filter(|_| said));
         }
     }
 

@@ -7,6 +7,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use byzantine_host::console::Console;
 use byzantine_proof::Membership;
 use tokio::sync::watch;
+use tokio::task::block_in_place;
+
+use super::databases::Observed;
+use super::directory::RunDirectory;
 
 /// How far the run, or one replica, has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -37,6 +41,7 @@ pub(super) struct Shared {
     pub(super) has_mentioned_files: AtomicBool,
     /// Whether it has said that a reader cannot start, since one last did start.
     pub(super) has_reported_readers: AtomicBool,
+    databases: Observed,
     members: watch::Receiver<Membership>,
     crashes: Mutex<BTreeMap<usize, Crash>>,
     expects_crashes: AtomicBool,
@@ -58,6 +63,7 @@ impl Shared {
             members,
             has_mentioned_files: AtomicBool::new(false),
             has_reported_readers: AtomicBool::new(false),
+            databases: Observed::default(),
             crashes: Mutex::default(),
             expects_crashes: AtomicBool::new(false),
             has_failed: AtomicBool::new(false),
@@ -76,6 +82,17 @@ impl Shared {
         let members = self.members.borrow();
         let given_up = crashes.range(..members.n()).filter(|(_, it)| it.is_final);
         given_up.count() > members.f() && !self.expects_crashes()
+    }
+
+    /// Before a `Memory` app is stopped: reads its databases if the whole run ends in order.
+    pub(super) async fn observe_databases(&self, run: &RunDirectory, replica: usize) {
+        let (phase, quorum) = (*self.phase.borrow(), self.members.borrow().order_quorum());
+        if (Phase::StoppingSidecars..Phase::Killing).contains(&phase)
+            && let Err(error) = block_in_place(|| self.databases.add(run, replica, quorum))
+        {
+            let text = format!("cannot record the app's databases for the next start: {error}");
+            self.console.warn(text).await;
+        }
     }
 
     /// Ends the run because of an error.

@@ -24,7 +24,7 @@ use byzantine_cli_base::output::summary;
 use byzantine_cli_base::{files, output};
 use byzantine_store::directory_snapshots::Exclude;
 use byzantine_store::has_served_files;
-pub(crate) use databases::is_database;
+pub(crate) use databases::{is_database, is_sqlite};
 use purged::Purged;
 use serde::{Deserialize, Serialize};
 

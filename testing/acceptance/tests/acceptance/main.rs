@@ -39,6 +39,7 @@ mod kept_connections;
 mod keys;
 mod large_bodies;
 mod memory_apps;
+mod memory_databases;
 mod nondeterminism;
 mod online_backups;
 mod operations;
