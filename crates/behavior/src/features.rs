@@ -155,6 +155,8 @@ features! {
     PausePoints: 9, Adoptable;
     /// After a recovery, a `Directory` app restarts with new random numbers.
     FreshRandomness: 9, Adoptable;
+    /// The kept SQLite databases of a `Directory` app judge its replay even if other files differ between the replicas.
+    DatabaseReports: 9, Adoptable;
     /// The wall clock has microseconds.
     MicrosecondClock: 9, Library;
     /// Connections to other services fail, unless `spec.outbound.direct` is `Allow`.

@@ -321,10 +321,7 @@ impl Seat<'_> {
             orders: Orders::of(&config.data),
             proposal: shared.proposal.subscribe(),
             can_request: has_requested_points(self.configuration()),
-            reports_databases: self
-                .configuration()
-                .http()
-                .has(byzantine_behavior::Feature::CallTimes),
+            reports_databases: self.configuration().http().has(Feature::DatabaseReports),
             is_crash_safe: config.directory.as_ref()?.crash_safe,
         })
     }

@@ -16,8 +16,8 @@ use byzantine_recovery::{
 
 use super::{
     CRASH_IN_PAUSE, Captured, DIFFERS, FILES_FETCHED, FILES_OFFERED, FILES_PINNED, Files,
-    Instruction, Kept, Kind, Offer, PAUSE_REPEATED, REFUSED, REPAIRED, RESUMED, Report, SIGNED_UNAIDED, Service,
-    Statement, TRUSTED_SNAPSHOT,
+    Instruction, Kept, Kind, Offer, PAUSE_REPEATED, REFUSED, REPAIRED, RESUMED, Report,
+    SIGNED_UNAIDED, Service, Statement, TRUSTED_SNAPSHOT,
 };
 use crate::world::replica_id;
 
