@@ -102,6 +102,45 @@ async fn a_command_that_fails_hangs_or_differs_changes_nothing() {
     );
 }
 
+/// Responds with the number of writes that its process has got.
+const COUNTING: &str = "import itertools, os
+from http.server import BaseHTTPRequestHandler, HTTPServer
+writes = itertools.count(1)
+class Handler(BaseHTTPRequestHandler):
+    def do_POST(self):
+        self.rfile.read(int(self.headers['Content-Length']))
+        self.send_response(200)
+        self.send_header('Content-Length', '1')
+        self.end_headers()
+        self.wfile.write(b'%d' % next(writes))
+HTTPServer(('127.0.0.1', int(os.environ['PORT'])), Handler).serve_forever()";
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_audit_repeats_the_restart_of_an_aborted_pause() {
+    let project = project();
+    fs::write(project.path().join("app.py"), COUNTING).unwrap();
+    let mut service = launch(&project).start().await;
+    add(&service, "before").await;
+    let differing = "import os; open('own', 'w').write(os.environ['BYZANTINE_REPLICA'])";
+    says(&python(&service, &[], differing), 1, "files differ");
+    let (client, after) = (service.following(None), add(&service, "after").await);
+    assert_eq!(client.call(&after, 0).await.json(), 1);
+
+    service.stop().await;
+    let (data, project) = (service.data(), project.path());
+    let [data, project] = [data.as_path(), project].map(|path| path.to_str().unwrap());
+    let audit = [
+        "audit",
+        "--replay",
+        "--data",
+        data,
+        "--project",
+        project,
+        "--",
+    ];
+    says(&byz([&audit[..], &APP].concat()), 0, "2 responses");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_command_runs_with_the_old_code_and_an_audit_blames_nobody() {
     let project = project();
