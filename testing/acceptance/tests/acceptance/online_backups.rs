@@ -191,10 +191,13 @@ async fn a_directory_app_is_backed_up_with_a_certified_snapshot_and_its_base() {
     client
         .accept_recovery(destroy_and_restore(&mut service, true).await)
         .await;
-    assert_eq!(
-        client.call(&Call::get("/", "after"), 0).await.json(),
-        before
-    );
+    let after = client.call(&Call::get("/", "after"), 0).await.json();
+    for field in ["count", "names"] {
+        assert_eq!(after[field], before[field]);
+    }
+    // The app has restarted once more, for new random numbers.
+    let [before, after] = [&before, &after].map(|state| state["starts"].as_array().unwrap());
+    assert_eq!(after[..after.len() - 1], before[..]);
     // The old policy does not accept the recovery that a new backup has.
     let (file, identity) = (backups::take(&service, 0).await, backups::identity());
     let paths = [file, identity, service.policy_file()];

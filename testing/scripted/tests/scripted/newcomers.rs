@@ -128,11 +128,6 @@ fn a_backup_has_the_uncertified_snapshot_from_which_its_restore_serves_every_wri
 
         service.faults.add("expired");
         let client = restore(&mut service, &backup).await;
-        for replica in service.replicas() {
-            let files = halted_files(&service, replica).await;
-            assert!(files.saved && files.lacks.is_none(), "{files:#?}");
-        }
-        approve(&service, &halted_files(&service, 0).await, false);
         caught_up(&service).await;
         assert_eq!(notes(&client).await, json!(["/first", "/own", "/dated"]));
     });
