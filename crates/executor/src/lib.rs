@@ -76,7 +76,7 @@ use history_notice::HistoryNotice;
 use lifecycle::Lifecycle;
 pub use lifecycle::backoff::RebuildBackoff;
 use lifecycle::directory::Directory;
-pub use lifecycle::served_databases::{SERVED_DATABASES, ServedDatabases};
+pub use lifecycle::served_databases::{APP_INPUTS, SERVED_DATABASES, ServedDatabases};
 pub use lifecycle::served_record::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
 use outcome_log::OutcomeLog;
 use readers::Readers;

@@ -33,7 +33,7 @@ pub use base::{Layout, Scan, Stage};
 use byzantine_cli_base::files;
 use byzantine_cli_base::files::{is_empty, remove_all, write_error};
 use byzantine_config::StateRoot;
-use byzantine_executor::{SERVED_DATABASES, SERVED_RECORD};
+use byzantine_executor::{APP_INPUTS, SERVED_DATABASES, SERVED_RECORD};
 pub(crate) use confinement::{Confinement, temporary_directories};
 pub use error::ProjectError;
 use mounts::Layer;
@@ -61,7 +61,7 @@ const PRISTINE: &str = "pristine";
 const APPLIED: &str = "applied.json";
 
 /// All that belongs to one version of the app in a replica's directory.
-pub const APP_FILES: [&str; 8] = [
+pub const APP_FILES: [&str; 9] = [
     DATA,
     PROJECT,
     home::LAYER,
@@ -70,6 +70,7 @@ pub const APP_FILES: [&str; 8] = [
     APPLIED,
     SERVED_RECORD,
     SERVED_DATABASES,
+    APP_INPUTS,
 ];
 
 /// The directories of one replica's app.

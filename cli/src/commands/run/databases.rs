@@ -93,7 +93,8 @@ fn next_step(mut arguments: Vec<String>, is_unused: bool) -> String {
     let command = arguments.split_off(end.unwrap_or(arguments.len()));
     arguments.retain(|word| !["--fresh", "--switch", "--no-switch"].contains(&word.as_str()));
     let (options, effect) = if is_unused {
-        let effect = "before you send requests: it replaces this service, and deletes its data";
+        let effect =
+            "before you send requests; --fresh deletes this service, so omit it afterwards";
         (&["--fresh"][..], effect)
     } else {
         let effect = "to convert this service; in place of /, name a page that shows all its data";

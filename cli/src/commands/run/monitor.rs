@@ -35,6 +35,7 @@ use super::launch;
 use super::quarantine::{prune, quarantine};
 use super::readiness::{RestartRequest, is_working, sidecar_responds, wants_restart};
 use super::shared::{Crash, Phase, Shared};
+use super::variables::digests;
 use super::version::Version;
 use crate::client::http_client::parse_url;
 use crate::error::CliError;
@@ -246,18 +247,7 @@ impl ProcessMonitor {
             }
             match end {
                 End::Phase => {
-                    if !self.shared.has_given_up() {
-                        process.show_output();
-                    }
-                    if let Some(app) = self
-                        .app
-                        .as_ref()
-                        .filter(|app| app.state == StateType::Memory)
-                    {
-                        let run = &app.place.version.run;
-                        self.shared.observe_databases(run, self.replica).await;
-                    }
-                    self.stop(process).await;
+                    self.stop_with_replica(process).await;
                     return Ok(());
                 }
                 End::Restart(wanted) => self.stop_diverged(wanted, process).await,
@@ -277,6 +267,18 @@ impl ProcessMonitor {
                 }
             }
         }
+    }
+
+    async fn stop_with_replica(&self, process: Process) {
+        if !self.shared.has_given_up() {
+            process.show_output();
+        }
+        let app = self.app.as_ref();
+        if let Some(app) = app.filter(|app| app.state == StateType::Memory) {
+            let run = &app.place.version.run;
+            self.shared.observe_databases(run, self.replica).await;
+        }
+        self.stop(process).await;
     }
 
     fn first_echo(&self) -> Echo {
@@ -515,7 +517,10 @@ impl ProcessMonitor {
             None => Vec::new(),
             Some(copy) if app.state == StateType::Memory => {
                 self.mention_files(copy, &app.instance).await;
+                let Version { plan, run, .. } = &app.place.version;
+                let inputs = format!("{:?} {:?}", plan.command, digests(plan, run.path()));
                 block_in_place(|| copy.reset_for_replay())?;
+                block_in_place(|| copy.record_inputs(&inputs))?;
                 Vec::new()
             }
             Some(copy) if app.state == StateType::Directory => {

@@ -36,8 +36,8 @@ pub(super) fn given(plan: &Plan, replica: usize) -> Variables {
         .collect()
 }
 
-/// Gives `scan` the variables of this run. Returns a sentence about those that have changed.
-pub(super) fn compare(plan: &Plan, directory: &Path, scan: &mut Scan) -> Option<String> {
+/// The variables of this run, each with a short digest of its value.
+pub(super) fn digests(plan: &Plan, directory: &Path) -> Option<BTreeMap<String, String>> {
     let secret = Secret::read(&directory.join(SECRET_FILE)).ok()?;
     let inherited = std::env::vars_os().map(|(name, value)| {
         let name = name.to_string_lossy().into_owned();
@@ -52,7 +52,12 @@ pub(super) fn compare(plan: &Plan, directory: &Path, scan: &mut Scan) -> Option<
         let keyed = secret.seed(public.as_bytes());
         (name, hex::encode(&keyed[..DIGEST_BYTES]))
     });
-    let now: BTreeMap<_, _> = digests.collect();
+    Some(digests.collect())
+}
+
+/// Gives `scan` the variables of this run. Returns a sentence about those that have changed.
+pub(super) fn compare(plan: &Plan, directory: &Path, scan: &mut Scan) -> Option<String> {
+    let now = digests(plan, directory)?;
     let changes = changes(scan.first_variables(&now), &now);
     (!changes.is_empty()).then(|| {
         format!(

@@ -4,6 +4,8 @@
 //! app are reset at each start. So `byz run` observes the databases of each idle app. If a quorum has the
 //! same ones, it leaves their digests beside each instance file. The sidecar compares them after the
 //! same call, and deletes the record once its app is up to date.
+//!
+//! No replay repeats what a timer has written. So an app whose inputs are the same is not compared.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -32,6 +34,9 @@ use crate::replay::check::{CAUSES, ways_forward};
 /// The name of the record's file, which is in the same directory as the instance file.
 pub const SERVED_DATABASES: &str = "instance.databases";
 
+/// The name of the file beside it in which `byz run` identifies the app's project, command and variables.
+pub const APP_INPUTS: &str = "instance.inputs";
+
 /// How much of a file is in memory at a time.
 const PIECE_BYTES: u64 = 1 << 20;
 
@@ -39,6 +44,8 @@ const PIECE_BYTES: u64 = 1 << 20;
 #[derive(Debug, Clone, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct ServedDatabases {
     call: u64,
+    /// The content of [`APP_INPUTS`].
+    inputs: Vec<u8>,
     /// Each database and write-ahead log, by its path from the directory of the instance file.
     files: BTreeMap<Vec<u8>, Digest>,
 }
@@ -53,6 +60,7 @@ impl ServedDatabases {
         let idle = records.join(IDLE_RECORD);
         let since = fs::metadata(&idle).ok()?;
         let call = IdleRecord::open(idle).applied(&named_in(instance_file)?)?;
+        let inputs = fs::read(instance_file.with_file_name(APP_INPUTS)).ok()?;
         let mut files = BTreeMap::new();
         for database in databases {
             for suffix in [&b""[..], b"-wal"] {
@@ -67,7 +75,11 @@ impl ServedDatabases {
                 }
             }
         }
-        (call > 0 && !files.is_empty()).then_some(Self { call, files })
+        (call > 0 && !files.is_empty()).then_some(Self {
+            call,
+            inputs,
+            files,
+        })
     }
 
     /// Makes the next replay to the app with this instance file reproduce them.
@@ -86,8 +98,11 @@ impl ServedDatabases {
         record::load_or(&file.with_file_name(SERVED_DATABASES), parse, None, effect)
     }
 
-    /// The first file whose content is another one now, as printable text.
+    /// If the app has other inputs now: the first file with another content, as printable text.
     fn first_changed(&self, instance_file: &Path) -> Option<String> {
+        if fs::read(instance_file.with_file_name(APP_INPUTS)).is_ok_and(|now| now == self.inputs) {
+            return None;
+        }
         let (name, _) = self.files.iter().find(|(name, digest)| {
             let path = instance_file.with_file_name(OsStr::from_bytes(name));
             digest_of(&path).ok() != Some(**digest)

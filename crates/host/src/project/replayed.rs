@@ -10,7 +10,8 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use byzantine_cli_base::files;
-use byzantine_executor::{SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
+use byzantine_executor::{APP_INPUTS, SERVED_AFTER_DIFFERENCES, SERVED_RECORD};
+use byzantine_proof::Digest;
 use walkdir::os::unix::MetadataExt as _;
 use walkdir::{DirEntry, Metadata};
 
@@ -39,6 +40,17 @@ impl ProjectCopy {
         // After a crash, the new copy of the base must not pass for what the last instance wrote.
         files::write_atomically(&record, b"")?;
         self.fill_empty_directories()
+    }
+
+    /// Records the base and the app's `other` inputs for the instance that starts next.
+    pub fn record_inputs(&self, other: &str) -> Result<(), ProjectError> {
+        let trees: Vec<_> = self.trees().collect();
+        let text = serde_json::to_vec(&(trees, other)).expect("a tree is always valid JSON");
+        let path = self.directory.join(APP_INPUTS);
+        Ok(files::write_atomically(
+            &path,
+            Digest::of(&text).as_bytes(),
+        )?)
     }
 
     /// A file other than a log or a cache that was written after the file `start`.

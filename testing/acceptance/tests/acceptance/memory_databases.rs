@@ -6,7 +6,9 @@ use std::net::TcpListener;
 
 use byzantine_harness::eventually::until;
 use byzantine_harness::programs::repository;
+use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
+use nix::sys::signal::{Signal, kill};
 use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -35,6 +37,18 @@ async fn a_start_that_would_store_other_rows_needs_consent_once() {
     let consenting = launch("12").with_options(&["--replay", "report"]);
     assert_eq!(total_after_restart(&mut service, consenting).await, 24);
     assert_eq!(total_after_restart(&mut service, launch("12")).await, 24);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn what_a_timer_has_written_stops_no_app_that_is_unchanged() {
+    let mut service = launch("10").start().await;
+    for replica in service.replicas() {
+        kill(service.pid(replica, Part::App).unwrap(), Signal::SIGUSR1).unwrap();
+        let mark = service.replica_directory(replica).join("app/swept");
+        until("it has swept", async || mark.exists(), |exists| *exists).await;
+    }
+    order_twice(&service).await;
+    assert_eq!(total_after_restart(&mut service, launch("10")).await, 20);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,6 +1,7 @@
 """Orders in SQLite. A POST stores the variable PRICE without showing it, and a GET gives the total.
 
-At SIGTERM it notes the stop in the database, and moves the write-ahead log into it.
+At SIGUSR1 it changes the database, as a timer would. At SIGTERM it does so too, and moves
+the write-ahead log into it.
 """
 
 import os
@@ -8,6 +9,7 @@ import signal
 import sqlite3
 import sys
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 
 DATABASE = sqlite3.connect("shop", autocommit=True)
 DATABASE.execute("pragma journal_mode=wal")
@@ -34,11 +36,17 @@ class Shop(BaseHTTPRequestHandler):
         pass
 
 
-def stop(*_: object) -> None:
+def sweep(*_: object) -> None:
     DATABASE.execute("pragma user_version=1")
+    Path("swept").touch()
+
+
+def stop(*_: object) -> None:
+    DATABASE.execute("pragma user_version=2")
     DATABASE.close()
     sys.exit(0)
 
 
+signal.signal(signal.SIGUSR1, sweep)
 signal.signal(signal.SIGTERM, stop)
 HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Shop).serve_forever()
