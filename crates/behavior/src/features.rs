@@ -157,6 +157,8 @@ features! {
     FreshRandomness: 9, Adoptable;
     /// The kept SQLite databases of a `Directory` app judge its replay even if other files differ between the replicas.
     DatabaseReports: 9, Adoptable;
+    /// A replay never carries out a write on which the app had failed, unless its kept files have that write.
+    OmittedFailures: 9, Adoptable;
     /// The wall clock has microseconds.
     MicrosecondClock: 9, Library;
     /// Connections to other services fail, unless `spec.outbound.direct` is `Allow`.

@@ -19,6 +19,7 @@ use byzantine_base::message::legacy::migrated::migrated_base;
 use byzantine_base::message::void_vote::is_vote;
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_base::telemetry::status::{ReplayDifferences, ReplayProgress};
+use byzantine_behavior::Feature;
 use byzantine_config::ReadPaths;
 use byzantine_consensus::limits::BLOB_BYTES;
 use byzantine_consensus::{Answer, Execution, ExecutionItem, OutcallVote, Sequence};
@@ -54,6 +55,9 @@ pub(crate) enum Waited {
     /// innocent, and a `Durable` app may have stored it.
     BlockedByVoid(Instance),
 }
+
+const AFTER_OMISSION: &str = ", after the replay has omitted a write that had failed. That write may \
+    have had an effect, or have drawn a random number";
 
 /// How long an app may take to exit after it has dropped a connection.
 const SLOW_EXIT: Duration = Duration::from_secs(3);
@@ -256,13 +260,19 @@ impl Replayer {
             }
             let expected = responses[index].as_ref();
             let certified = certified(batch, index, expected);
+            let mut planned = Call::new(ordinal, position(item), self.kind_of(item), certified);
+            let rules = || replay.app.rules(item.place);
+            if planned.is_failed_write() && !rules().responder.rules().has(Feature::OmittedFailures)
+            {
+                planned = planned.of_earlier_release();
+            }
             let call = Replayed {
                 ordered: OrderedCall {
                     batch,
                     item,
                     ordinal,
                 },
-                planned: Call::new(ordinal, position(item), self.kind_of(item), certified),
+                planned,
                 expected,
             };
             if self.sends(replay.health, call)? {
@@ -526,7 +536,10 @@ impl Replayer {
             self.snapshots.differences().tell(outvoted);
             return Ok(());
         }
-        let how = difference(answer, &self.with_content(expected.answer));
+        let mut how = difference(answer, &self.with_content(expected.answer));
+        if self.planner.has_omitted() {
+            how.push_str(AFTER_OMISSION);
+        }
         let difference = match answer {
             _ if self.is_excused(item, ordinal) => Difference::Excused,
             _ if is_failure(answer) => Difference::Failure,

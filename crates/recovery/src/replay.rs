@@ -221,21 +221,23 @@ impl<I: Clone + PartialEq> Planner<I> {
         }
         self.last_difference = ordinal;
         let is_revived = call.is_failed_write() && difference == Difference::Success;
-        if call.is_failed_write() && self.collects_failed_writes() {
-            if !is_revived || self.failed_writes.revive(ordinal) {
-                return None;
-            }
-        } else {
-            self.failed_writes.note_difference(ordinal, is_write);
+        if call.is_failed_write()
+            && self.collects_failed_writes()
+            && (!is_revived || self.failed_writes.revive(ordinal, call.was_never_compared))
+        {
+            return None;
         }
         if difference == Difference::Excused || self.is_collecting() {
             return None;
+        }
+        if is_write {
+            self.failed_writes.note_difference(false);
         }
         let is_guessing = self.failed_writes.depends_on(ordinal);
         let remedy = self.differed(call);
         let remedy = remedy.or(is_guessing.then_some(Remedy::Retry))?;
         if !self.is_new_version {
-            self.failed_writes.note_stop();
+            self.failed_writes.note_difference(true);
             self.trials.differed = Some(ordinal);
             self.trials.has_met_error |= difference == Difference::Failure && !is_guessing;
             if is_revived && self.is_durable {
@@ -255,6 +257,11 @@ impl<I: Clone + PartialEq> Planner<I> {
     /// next one, and its differences mean nothing.
     pub const fn is_collecting(&self) -> bool {
         self.failed_writes.has_revived()
+    }
+
+    /// Whether the app lacks a write that had failed, and has succeeded in an earlier replay.
+    pub fn has_omitted(&self) -> bool {
+        self.failed_writes.has_omitted()
     }
 
     /// A replay has sent its last call. Returns whether the app must be rebuilt with other failed
@@ -289,8 +296,6 @@ impl<I: Clone + PartialEq> Planner<I> {
         self.suspects.responded(instance, call, replayed);
         if replayed.is_none() {
             self.setbacks = Setbacks::default();
-        } else {
-            self.failed_writes.note_response(call);
         }
     }
 

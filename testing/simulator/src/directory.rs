@@ -144,6 +144,7 @@ struct Call {
 
 /// The settings and the committed order, which all machines share.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 pub struct Service {
     pub random: Random,
     members: usize,

@@ -231,7 +231,7 @@ impl Lifecycle {
         }
         match checked {
             Checked::Passed | Checked::Tolerated => {
-                self.health.rebuilding("The app is catching up.")
+                self.health.rebuilding("The app is catching up.");
             }
             Checked::Rebuild => {
                 self.replayer.observe(replay::Event::Stopped);

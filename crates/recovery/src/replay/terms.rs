@@ -11,6 +11,8 @@ pub struct Call {
     pub(super) position: Position,
     pub(super) kind: Kind,
     pub(super) certified: Certified,
+    /// Whether an earlier release would have replayed it although it had failed, without noticing.
+    pub(super) was_never_compared: bool,
 }
 
 impl Call {
@@ -21,7 +23,15 @@ impl Call {
             position,
             kind,
             certified,
+            was_never_compared: false,
         }
+    }
+
+    /// Returns this call as one that the replays of an earlier release may have sent.
+    #[must_use]
+    pub const fn of_earlier_release(mut self) -> Self {
+        self.was_never_compared = matches!(self.certified, Certified::Broken);
+        self
     }
 
     /// Returns this call as a read, so that its response is judged as that of a read.

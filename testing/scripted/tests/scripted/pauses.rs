@@ -86,7 +86,9 @@ impl Shop {
 
     async fn launch(launch: Launch, faults: &[&str]) -> Self {
         let mut shop = Self(launch.prepare());
-        faults.iter().for_each(|fault| shop.0.faults.add(*fault));
+        for fault in faults {
+            shop.0.faults.add(*fault);
+        }
         shop.0.start().await;
         assert_eq!([shop.order().await, shop.order().await], [1, 2]);
         shop.have_orders(2).await;

@@ -162,20 +162,42 @@ fn many_outages_cost_one_more_replay() {
 }
 
 #[test]
-fn a_failed_write_stays_if_a_response_or_the_database_had_its_effect() {
+fn a_failed_write_stays_if_the_database_had_its_effect() {
     run(async {
-        for (kind, witness) in [("Memory", "GET"), ("Memory", "POST"), ("Directory", "")] {
-            let mut shop = Shop::start(Launch::new(kind, app)).await;
-            shop.fail("regrets", "/hook", 1).await;
-            let last = if witness == "POST" { "/count" } else { "/hook" };
-            assert_eq!(shop.write(last).await, 200);
-            if witness == "GET" {
-                assert_eq!(shop.read("/").await.1, "2");
-                shop.settle().await;
-            }
-            shop.crash_during("nothing").await;
-            shop.has(2).await;
-        }
+        let mut shop = Shop::start(undeclared()).await;
+        shop.fail("regrets", "/hook", 1).await;
+        assert_eq!(shop.write("/hook").await, 200);
+        shop.crash_during("nothing").await;
+        shop.has(2).await;
+    });
+}
+
+/// The later response is equal only if the failed write is sent, which would store the payment twice.
+#[test]
+fn a_failed_write_that_has_drawn_a_number_is_sent_only_with_consent() {
+    run(async {
+        let mut shop = Shop::start(Launch::new("Memory", app)).await;
+        shop.fail("throws", "/ticket", 1).await;
+        assert_eq!(shop.write("/ticket").await, 200);
+        shop.crash_during("nothing").await;
+        let halted = reports(&shop.service, 0, |status| status.app.replay_mismatch).await;
+        let detail = halted.app.detail;
+        assert!(detail.contains("drawn a random number"), "{detail}");
+        shop.service.reconfigure(json!({"replay": "Report"}));
+        shop.crash_during("nothing").await;
+        shop.has(2).await;
+    });
+}
+
+/// Old data: the replays of earlier releases have sent such writes, and later ones build on that.
+#[test]
+fn a_failed_write_of_version_8_stays_if_a_later_write_depends_on_it() {
+    run(async {
+        let mut shop = Shop::start(Launch::new("Memory", app).of_version(8)).await;
+        shop.fail("regrets", "/hook", 1).await;
+        assert_eq!(shop.write("/count").await, 200);
+        shop.crash_during("nothing").await;
+        shop.has(2).await;
     });
 }
 
@@ -256,6 +278,7 @@ fn a_refused_read_that_a_replay_admits_is_named_before_other_differences() {
 /// |---|---|
 /// | `/hook` | Responds without the count. During `rotated`, it stores nothing. |
 /// | `/strict` | Is refused during `rotated`. |
+/// | `/ticket` | Responds with the number of such requests to this process, failed ones included. |
 /// | `/unique` | Throws if it has that row already. |
 /// | `/private`, `/banner` | Are refused, and have another text, during `expired`. |
 ///
@@ -282,7 +305,11 @@ async fn app(process: Process) -> u8 {
 }
 
 fn handle(process: &Process, rows: &mut Vec<String>, request: &Request) -> Reply {
-    let path = &*request.path;
+    let (path, start) = (&*request.path, process.faults.count(&process.own("starts")));
+    let tickets = process.own(&format!("tickets-{start}"));
+    if path == "/ticket" {
+        process.faults.add(&tickets);
+    }
     match path {
         "/private" if process.has("expired") => return Reply::json(401, &()),
         "/banner" => return Reply::json(200, &process.has("expired")),
@@ -305,7 +332,11 @@ fn handle(process: &Process, rows: &mut Vec<String>, request: &Request) -> Reply
     if process.has("regrets") {
         return Reply::dropped();
     }
-    Reply::json(200, &(path != "/hook").then_some(rows.len()))
+    match path {
+        "/hook" => Reply::json(200, &()),
+        "/ticket" => Reply::json(200, &process.faults.count(&tickets)),
+        _ => Reply::json(200, &rows.len()),
+    }
 }
 
 fn save(database: &Path, rows: &[String]) {
