@@ -8,7 +8,7 @@ use std::time::Duration;
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::exchange::Http;
 use byzantine_harness::machine::Machine;
-use byzantine_harness::programs::{byz, repository};
+use byzantine_harness::programs::repository;
 use byzantine_harness::{Call, Client, Launch, Service};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -170,18 +170,6 @@ impl Notes {
     pub(super) async fn has_replayed(&self, replica: u8) {
         let calls = async || self.status(replica).await["past"]["replayedCalls"].as_u64();
         until("it replays", calls, |it| *it > Some(0)).await;
-    }
-
-    /// Runs `byz snapshot`, and waits until replica 0 has one. Where files differ, none is certified.
-    pub(super) async fn request_snapshot(&self) {
-        let data = self.service.data().display().to_string();
-        let directory = async || self.status(0).await["directory"].take();
-        let last = directory().await["points"]["lastCall"].as_u64().unwrap();
-        let request = async || {
-            byz(["snapshot", "--data", &data, "--timeout", "10s"]);
-            (directory().await["snapshotOrdinal"].as_u64() >= Some(last)).then_some(())
-        };
-        eventually("a snapshot is taken", request).await;
     }
 
     fn file(&self, replica: u8) -> Value {

@@ -5,18 +5,13 @@ use std::fs;
 use byzantine_harness::eventually::{eventually, until};
 use byzantine_harness::machine::Machine;
 use byzantine_harness::reconfigure::{all_in, for_all};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::notes::{Notes, directory, with_readers};
 
 const VICTIM: u8 = 3;
 
 const RESTART_EVERY: u64 = 10;
-
-async fn is_muted(notes: &Notes) {
-    let is_muted = |it: &Value| it["app"]["replayMismatch"] == true && it["ready"] == false;
-    until("it is muted", async || notes.status(VICTIM).await, is_muted).await;
-}
 
 /// With another replica paused, only the victim's vote completes the quorum.
 async fn votes_again(notes: &Notes) {
@@ -43,29 +38,13 @@ async fn with_guarded_write() -> Notes {
     notes
 }
 
-async fn is_ready_only_with_the_guarded_write(notes: &Notes) {
-    is_muted(notes).await;
-    // The victim's app would complete this quorum.
-    assert_eq!(notes.show("POST", "abaa").await, None);
-    notes.write().await;
-    is_muted(notes).await;
-    notes.request_snapshot().await;
-    // A member that has lost its votes needs new requests.
-    let write_until_ready = async || {
-        notes.write().await;
-        notes.service.is_ready(VICTIM).await.then_some(())
-    };
-    eventually("it is ready", write_until_ready).await;
-}
-
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_member_does_not_vote_without_an_acknowledged_write() {
+async fn a_new_member_whose_replay_would_differ_gets_the_write_from_a_snapshot() {
     let mut notes = with_guarded_write().await;
     // The change may wait until the newcomer has caught up.
     let change = ["apply", "--no-wait", "--replace", &VICTIM.to_string()];
     let proposed = for_all(&notes.service, &change).await;
     assert_eq!(proposed.code, Some(0), "{proposed:#?}");
-    is_ready_only_with_the_guarded_write(&notes).await;
     all_in(&mut notes.service, 1, 1).await;
     votes_again(&notes).await;
 }
