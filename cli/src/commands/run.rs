@@ -236,7 +236,7 @@ pub(crate) async fn execute(arguments: RunArguments) -> Result<ExitCode, CliErro
     if is_memory(&serving) {
         let (observed, members) = (databases::Observed::default(), run.membership());
         for replica in 0..members.n() {
-            block_in_place(|| observed.add(&serving.run, replica, members.order_quorum()))?;
+            block_in_place(|| observed.add(&serving.run, replica, members))?;
         }
     }
     let is_unstated = !plan.has_manifest && arguments.service.state.is_none();

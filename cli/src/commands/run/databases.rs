@@ -4,8 +4,6 @@
 //! read before the apps are stopped, because a shutdown may rearrange them. A run that was killed leaves
 //! that to the next one.
 
-use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -14,6 +12,7 @@ use byzantine_cli_base::output::foreign;
 use byzantine_executor::{SERVED_DATABASES, ServedDatabases};
 use byzantine_host::console::Console;
 use byzantine_host::project::ProjectCopy;
+use byzantine_proof::Membership;
 use byzantine_store::versions;
 use tokio::sync::watch;
 use tokio::task::block_in_place;
@@ -24,18 +23,18 @@ use crate::service::target::spaced;
 /// The pause between two searches for a database doubles from the first to the second.
 const SEARCH_PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(30)];
 
-/// What the apps of one run had when it ended, by their instance files.
+/// What the apps of one run had when it ended.
 #[derive(Default)]
-pub(super) struct Observed(Mutex<BTreeMap<PathBuf, ServedDatabases>>);
+pub(super) struct Observed(Mutex<Vec<ServedDatabases>>);
 
 impl Observed {
-    /// Reads the databases of a replica's app, and demands them of all replicas that have the same
-    /// once those are a quorum. It blocks.
+    /// Reads the databases of a replica's app, and demands them of all replicas of its version once a
+    /// quorum has the same. It blocks.
     pub(super) fn add(
         &self,
         run: &RunDirectory,
         replica: usize,
-        quorum: usize,
+        members: &Membership,
     ) -> Result<(), FileError> {
         let (home, copy) = (run.replica(replica), run.project_copy(replica));
         let instance = home.instance();
@@ -49,11 +48,12 @@ impl Observed {
             return Ok(());
         };
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.insert(instance, own.clone());
-        let equal: Vec<_> = all.iter().filter(|(_, other)| **other == own).collect();
-        if equal.len() >= quorum {
-            for (instance, _) in equal {
-                own.demand(instance).map_err(write_error(instance))?;
+        all.push(own.clone());
+        if all.iter().filter(|other| **other == own).count() >= members.order_quorum() {
+            let homes = (0..members.n()).map(|other| run.replica(other));
+            for other in homes.filter(|other| other.active_label() == home.active_label()) {
+                let instance = other.instance();
+                own.demand(&instance).map_err(write_error(&instance))?;
             }
         }
         Ok(())

@@ -86,9 +86,9 @@ impl Shared {
 
     /// Before a `Memory` app is stopped: reads its databases if the whole run ends in order.
     pub(super) async fn observe_databases(&self, run: &RunDirectory, replica: usize) {
-        let (phase, quorum) = (*self.phase.borrow(), self.members.borrow().order_quorum());
+        let (phase, members) = (*self.phase.borrow(), self.members.borrow().clone());
         if (Phase::StoppingSidecars..Phase::Killing).contains(&phase)
-            && let Err(error) = block_in_place(|| self.databases.add(run, replica, quorum))
+            && let Err(error) = block_in_place(|| self.databases.add(run, replica, &members))
         {
             let text = format!("cannot record the app's databases for the next start: {error}");
             self.console.warn(text).await;

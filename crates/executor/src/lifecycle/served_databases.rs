@@ -3,7 +3,7 @@
 //! Equal responses do not show that a changed app has stored the same rows, and the files of a `Memory`
 //! app are reset at each start. So `byz run` observes the databases of each idle app. If a quorum has the
 //! same ones, it leaves their digests beside each instance file. The sidecar compares them after the
-//! same call, and deletes the record once its app is up to date.
+//! same call, and then deletes the record.
 //!
 //! No replay repeats what a timer has written. So an app whose inputs are the same is not compared.
 
@@ -152,7 +152,7 @@ impl Lifecycle {
                 }
                 return false;
             }
-        } else if self.starting || *applied < self.due {
+        } else if *applied < served.call {
             return true;
         }
         self.served_databases = None;
