@@ -540,11 +540,7 @@ impl Replayer {
         if self.planner.has_omitted() {
             how.push_str(AFTER_OMISSION);
         }
-        let difference = match answer {
-            _ if self.is_excused(item, ordinal) => Difference::Excused,
-            _ if is_failure(answer) => Difference::Failure,
-            _ => Difference::Success,
-        };
+        let difference = self.kind_of_difference(call.ordered, answer);
         let is_tolerable = expected.tolerates(answer);
         let declared = Declared::of(&self.read_paths, item, &self.blobs, is_tolerable);
         let judged = match declared {
@@ -583,6 +579,14 @@ impl Replayer {
             check::log(&finding.explained());
         }
         self.act_on(health, &finding, remedy)
+    }
+
+    fn kind_of_difference(&self, call: OrderedCall<'_>, answer: &Answer) -> Difference {
+        match answer {
+            _ if self.is_excused(call.item, call.ordinal) => Difference::Excused,
+            _ if is_failure(answer) => Difference::Failure,
+            _ => Difference::Success,
+        }
     }
 
     /// An answer with its long content, as far as that can be read: it only makes a message exact.

@@ -107,13 +107,9 @@ async fn no_restart_switch_audit_or_restore_repeats_an_outcall() {
     fs::remove_dir_all(service.data()).unwrap();
     let identity = backups::identity();
     let source = ["--backup", text(&backup), "--identity", text(&identity)];
-    let options = [
-        "--accept-loss",
-        "--accept-repeated-randomness",
-        "--policy",
-        text(&policy),
-    ];
-    let restored = recovery::recover(&service, &[&source[..], &options].concat());
+    let consent = ["--accept-loss", "--accept-repeated-randomness"];
+    let options = [&source[..], &consent, &["--policy", text(&policy)]].concat();
+    let restored = recovery::recover(&service, &options);
     says(&restored, 0, "a retry repeats them");
     says(&run(&payer, &service, &bare), 2, "start with -f");
     start(&mut service).await;
