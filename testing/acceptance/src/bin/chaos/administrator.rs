@@ -71,6 +71,9 @@ impl World {
                 if attempts.has_seen_difference && attempts.commands + attempts.restarts == 0 {
                     self.exercised.note(Event::Repair);
                 }
+                if attempts.commands > 0 {
+                    self.exercised.note(Event::Administrator);
+                }
                 self.count_losses();
                 return Ok(true);
             }

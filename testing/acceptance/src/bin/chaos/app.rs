@@ -30,6 +30,9 @@ pub(crate) const CODE: &str = "code";
 /// A request below this path stores its body in a file, and an empty one deletes that.
 pub(crate) const SECRET: &str = "/secret";
 
+/// The app refuses the writes with a lower id than this variable, as if an earlier key had signed them.
+pub(crate) const KEY_VARIABLE: &str = "KEY_SINCE";
+
 const BLOATED_BYTES: usize = 1_000_000;
 
 /// Long enough for a sidecar to send its next call on the same connection.
@@ -356,6 +359,9 @@ impl App {
         }
         if self.strikes(Defect::Refuse, id) {
             return Reply::new(403, "the token has expired");
+        }
+        if written.is_some() && variable(KEY_VARIABLE).is_ok_and(|since: Id| id < since) {
+            return Reply::new(401, "the signature is wrong");
         }
         if self.strikes(Defect::WriteInRead, id) {
             self.data.writes.push(FORGED);

@@ -22,6 +22,8 @@ pub(crate) enum Event {
     Restore,
     /// A replica whose replay differed has become ready without a command.
     Repair,
+    /// The service has recovered only after an advised command.
+    Administrator,
     /// `byz snapshot` was advised, and has succeeded.
     Snapshot,
     /// The same for `byz recover --from-files`.
@@ -58,9 +60,11 @@ pub(crate) enum Event {
     OperationKill,
     /// Either has ended without effect.
     UndoneOperation,
+    /// The service has returned from a crash with a variable that makes its app refuse earlier writes.
+    ChangedVariable,
 }
 
-const EVENTS: [(Event, &str); 27] = [
+const EVENTS: [(Event, &str); 29] = [
     (Event::HorizonMove, "horizon moves"),
     (Event::Anchor, "joins at an anchor"),
     (Event::IdlePoint, "idle restart points"),
@@ -69,6 +73,7 @@ const EVENTS: [(Event, &str); 27] = [
     (Event::Recovery, "recoveries from survivors"),
     (Event::Restore, "recoveries from a backup"),
     (Event::Repair, "repairs without a command"),
+    (Event::Administrator, "recoveries that needed a command"),
     (Event::Snapshot, "advised snapshots"),
     (Event::FromFiles, "advised recoveries from files"),
     (Event::AcceptedLoss, "recoveries that needed --accept-loss"),
@@ -88,6 +93,7 @@ const EVENTS: [(Event, &str); 27] = [
     (Event::Purge, "purges"),
     (Event::OperationKill, "kills in a command or a purge"),
     (Event::UndoneOperation, "of those, kills that undid it"),
+    (Event::ChangedVariable, "crashes with a changed variable"),
 ];
 
 /// The events of one run. They are in a file, because the run has a process of its own.

@@ -160,6 +160,12 @@ pub(crate) const OPERATION_KINDS: &[Kind] = &[
         variants: operations::STAGES.split_at(2).1),
 ];
 
+/// Only `--impolite --operations` has these.
+pub(crate) const IMPOLITE_OPERATION_KINDS: &[Kind] = &[
+    kind!("change-variable", impolite::change_variable, reach: ALL),
+    kind!("restore-unrepeatable", impolite::restore, reach: ONE),
+];
+
 impl Kind {
     pub(crate) fn all() -> impl Iterator<Item = &'static Self> {
         [
@@ -168,6 +174,7 @@ impl Kind {
             IMPOLITE_KINDS,
             READER_KINDS,
             OPERATION_KINDS,
+            IMPOLITE_OPERATION_KINDS,
         ]
         .into_iter()
         .flatten()

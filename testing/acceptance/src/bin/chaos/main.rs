@@ -73,8 +73,9 @@ struct Options {
     #[arg(long, conflicts_with_all = ["lifecycle", "impolite"])]
     readers: bool,
     /// In every seed, run `byz exec` and `byz purge` on a Directory app, mostly with a kill in the
-    /// middle, and inject one other fault
-    #[arg(long, conflicts_with_all = ["lifecycle", "impolite", "readers"])]
+    /// middle, and inject one other fault. With --impolite, change a variable that the app checks
+    /// and restore a backup instead of that fault
+    #[arg(long, conflicts_with_all = ["lifecycle", "readers"])]
     operations: bool,
     /// Print the schedules, and run nothing
     #[arg(long)]
@@ -130,15 +131,15 @@ fn main() -> ExitCode {
 }
 
 impl Options {
-    /// The option that gives seeds other schedules.
-    fn kind(&self) -> Option<&'static str> {
+    /// The options that give seeds other schedules.
+    fn kinds(&self) -> impl Iterator<Item = &'static str> {
         let kinds = [
             (self.lifecycle, "--lifecycle"),
             (self.impolite, "--impolite"),
             (self.readers, "--readers"),
             (self.operations, "--operations"),
         ];
-        kinds.into_iter().find(|it| it.0).map(|it| it.1)
+        kinds.into_iter().filter(|it| it.0).map(|it| it.1)
     }
 
     fn schedules(&self) -> Vec<Schedule> {
@@ -148,6 +149,8 @@ impl Options {
         }
         let draw = if self.lifecycle {
             Schedule::of_lifecycle
+        } else if self.impolite && self.operations {
+            Schedule::of_impolite_operations
         } else if self.impolite {
             Schedule::of_impolite
         } else if self.readers {

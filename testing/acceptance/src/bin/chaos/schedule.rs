@@ -17,8 +17,8 @@ use clap::ValueEnum as _;
 
 use crate::exercised::Event;
 use crate::faults::{
-    BESIDE_SILENT, EDIT_PROJECT, EQUAL_REPLAY, FAILED_POINT, Fault, IMPOLITE_KINDS, KINDS, Kind,
-    Needs, OPERATION_KINDS, READER_KINDS, REFUSED_SWITCH,
+    BESIDE_SILENT, EDIT_PROJECT, EQUAL_REPLAY, FAILED_POINT, Fault, IMPOLITE_KINDS,
+    IMPOLITE_OPERATION_KINDS, KINDS, Kind, Needs, OPERATION_KINDS, READER_KINDS, REFUSED_SWITCH,
 };
 use crate::habits;
 use crate::pages::DIFFERING_PAGES;
@@ -189,6 +189,22 @@ impl Schedule {
             setup,
             faults,
             rebuilt: Some(REPLICAS[random.usize(..REPLICAS.len())]),
+            is_lifecycle: false,
+        }
+    }
+
+    /// An impolite app with a command, a purge, a changed variable and a restore, in any order.
+    pub(crate) fn of_impolite_operations(seed: u64) -> Self {
+        let mut random = fastrand::Rng::with_seed(seed);
+        let setup = Setup::draw_impolite_operated(&mut random);
+        let kinds = OPERATION_KINDS.iter().chain(IMPOLITE_OPERATION_KINDS);
+        let mut faults: Vec<_> = kinds.map(|it| Fault::draw(it, &mut random)).collect();
+        random.shuffle(&mut faults);
+        Self {
+            seed,
+            setup,
+            faults,
+            rebuilt: None,
             is_lifecycle: false,
         }
     }

@@ -168,6 +168,16 @@ impl Setup {
         setup
     }
 
+    /// An operation is rightly refused if its stop fails, so only a crash-safe app fails to stop.
+    pub(crate) fn draw_impolite_operated(random: &mut fastrand::Rng) -> Self {
+        let mut setup = Self::draw_impolite(false, false, random);
+        if !setup.is_crash_safe {
+            setup.habits.retain(|it| !habits::AT_STOP.contains(it));
+        }
+        setup.is_operated = true;
+        setup
+    }
+
     pub(crate) fn is_impolite(&self) -> bool {
         !self.habits.is_empty()
     }

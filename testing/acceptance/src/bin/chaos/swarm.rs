@@ -56,8 +56,7 @@ pub(crate) fn run(options: &Options) -> Checked {
     let (count, total) = (failed.len(), schedules.len());
     if count > 0 {
         let seeds = failed.join(",");
-        let mode = options.kind().map(|it| format!(" {it}"));
-        let mode = mode.unwrap_or_default();
+        let mode: String = options.kinds().flat_map(|it| [" ", it]).collect();
         return Err(format!(
             "{count} of {total} seeds failed; repeat them with{mode} --seed {seeds}"
         ));
@@ -111,7 +110,7 @@ fn command(schedule: &Schedule, options: &Options) -> std::io::Result<Command> {
     };
     command.args(["--seed", &schedule.seed.to_string()]);
     command.args(["--patience", &options.patience.to_string()]);
-    command.args(options.kind());
+    command.args(options.kinds());
     for name in &options.without {
         command.args(["--without", name]);
     }

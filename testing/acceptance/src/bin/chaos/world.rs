@@ -213,6 +213,11 @@ impl World {
         self.launch = self.launch.clone().with_options(options);
     }
 
+    /// The same for an environment variable.
+    pub(crate) fn keep_variable(&mut self, name: &'static str, value: &str) {
+        self.launch = self.launch.clone().with_variable(name, value);
+    }
+
     /// Starts `byz run` with more options, and waits for no replica.
     pub(crate) async fn spawn(&mut self, options: &[&str]) {
         let mut launch = self.launch.clone().with_options(options);

@@ -33,6 +33,13 @@
 //! | `equal-replay` | Three or four replicas crash with no call in flight. Their replays answer the last write as before, but do not store it. The app is always crash-safe. |
 //! | `refused-switch` | The next version fails in its trial, or in the pause. The three replicas outside the trial must serve again without a command, unless the app fails to stop and is not crash-safe. |
 //! | `edit-project` | After Ctrl-C or a crash, the project gets new code and another database of the app's name, with or without a journal. Only the code may reach the replicas. |
+//!
+//! With `--operations` too, a run instead has `byz exec`, `byz purge` and both of these, in any order:
+//!
+//! | Fault | What happens |
+//! |---|---|
+//! | `change-variable` | Every process is killed with no call in flight. The next start has a variable with which the app refuses all earlier writes. A crash-safe app must return without a command. |
+//! | `restore-unrepeatable` | `byz snapshot` and a backup follow a write that no replay repeats. The backup is then all that is left of the service. Without the snapshot, that write would be lost. |
 
 use std::fs;
 use std::time::Duration;
@@ -45,6 +52,7 @@ use super::Fault;
 use super::quorum::start_after;
 use crate::Checked;
 use crate::administrator::differs;
+use crate::app::KEY_VARIABLE;
 use crate::clients::{BRIEFLY, Clients};
 use crate::exercised::Event;
 use crate::habits::Habit;
@@ -178,6 +186,33 @@ pub(super) async fn replay_equally(world: &mut World, fault: &Fault) -> Checked 
         world.exercised.note(Event::EqualReplay);
     }
     Ok(())
+}
+
+/// Every process is killed at rest, and the app's key changes before the next start.
+pub(super) async fn change_variable(world: &mut World, fault: &Fault) -> Checked {
+    last_write(world, &mut fault.random()).await?;
+    await_rest(world).await;
+    kill_everything(&mut world.service);
+    world.losses = world.losses_after(&REPLICAS);
+    world.keep_variable(KEY_VARIABLE, &world.clients.read().id.to_string());
+    let earlier = world.exercised.events().len();
+    world.spawn(&[]).await;
+    world.recover().await?;
+    let events = world.exercised.events();
+    if world.setup.is_crash_safe && events[earlier..].contains(&Event::Administrator) {
+        return Err("a crash-safe app with equal copies has needed a command".to_owned());
+    }
+    world.exercised.note(Event::ChangedVariable);
+    Ok(())
+}
+
+/// The service is restored from a backup that has a write which no replay repeats. An online backup
+/// has the app's files only as a snapshot, so one is taken first, as the manual advises.
+pub(super) async fn restore(world: &mut World, fault: &Fault) -> Checked {
+    set_off_habits(world, fault).await?;
+    let data = world.service.data().display().to_string();
+    world.byz(&["snapshot", "--data", &data]).await?;
+    super::backup::restore(world, fault).await
 }
 
 /// A restart point becomes due, and its stop fails.
