@@ -518,7 +518,7 @@ impl ProcessMonitor {
             Some(copy) if app.state == StateType::Memory => {
                 self.mention_files(copy, &app.instance).await;
                 let Version { plan, run, .. } = &app.place.version;
-                let inputs = format!("{:?} {:?}", plan.command, digests(plan, run.path()));
+                let inputs = format!("{:?} {:?}", plan.command.words(), digests(plan, run.path()));
                 block_in_place(|| copy.reset_for_replay())?;
                 block_in_place(|| copy.record_inputs(&inputs))?;
                 Vec::new()

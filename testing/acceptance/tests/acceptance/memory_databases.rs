@@ -90,6 +90,10 @@ fn launch(price: &str) -> Launch {
 async fn with_two_orders() -> Service {
     let service = launch("10").start().await;
     order_twice(&service).await;
+    let inputs = |it| fs::read(service.replica_directory(it).join("instance.inputs")).unwrap();
+    for replica in service.replicas() {
+        assert_eq!(inputs(replica), inputs(0));
+    }
     service
 }
 
