@@ -381,6 +381,7 @@ fn a_replica_that_has_missed_the_pause_repeats_it() {
     });
 }
 
+/// Before adoption: an aborted pause rebuilds the app by replay.
 #[test]
 fn before_behavior_version_9_a_pause_is_no_restart_point() {
     run(async {

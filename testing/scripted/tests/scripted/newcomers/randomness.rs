@@ -57,6 +57,7 @@ async fn repeats_token(service: &mut Service) -> bool {
     new == lost
 }
 
+/// Before adoption: a recovery demands no restart point, so the tokens repeat.
 #[test]
 fn a_restore_repeats_no_token_from_behavior_version_9_on() {
     run(async {
