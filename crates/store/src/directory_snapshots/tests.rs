@@ -551,8 +551,12 @@ fn the_roots_are_normalized_when_the_store_fails() {
         replica.write("db", "state");
         replica.write("app.log", "noise");
     }
-    fs::write(broken.home.path().join(STORE).join("chunks/capture"), "").unwrap();
+    let chunks = broken.home.path().join(STORE).join("chunks");
+    fs::remove_dir(&chunks).unwrap();
+    fs::write(&chunks, "").unwrap();
     broken.store.capture(point(1)).unwrap_err();
+    fs::remove_file(&chunks).unwrap();
+    fs::create_dir(&chunks).unwrap();
     healthy.capture(1);
     assert_eq!(
         (broken.view(), broken.store.newest()),
