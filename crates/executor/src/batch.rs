@@ -46,6 +46,7 @@ impl Executor {
         let (mut measured, mut was_large) = (Instant::now(), false);
         let noted = log.begin(execution.sequence, self.history.last_certified())?;
         let mut outcomes = self.resumed(&execution, noted);
+        self.lifecycle.note_given(&execution, 0, &outcomes);
         if let Some(tentative) = &mut self.tentative {
             tentative.release(&execution);
         }
@@ -91,6 +92,7 @@ impl Executor {
                 outcomes.push(outcome);
             }
             when_it_fits(|| log.note(&outcomes[first..])).await?;
+            (self.lifecycle).note_given(&execution, first, &outcomes[first..]);
             if has_write {
                 log.require_sync();
             }

@@ -313,6 +313,7 @@ impl Executor {
         if let Some(recorded) = &execution.recorded {
             let inherited = self.lifecycle.inherited_writes(&execution);
             self.lifecycle.note_inherited(sequence, inherited, recorded);
+            self.lifecycle.note_given(&execution, 0, recorded);
         } else {
             let first_call = execution.items.iter().find_map(ordinal);
             let live = first_call.filter(|_| !self.history.was_fetched(sequence));

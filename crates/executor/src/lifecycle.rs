@@ -37,7 +37,7 @@ use std::time::Duration;
 
 use byzantine_base::config::StateKind;
 use byzantine_base::telemetry::detail::Detail;
-use byzantine_consensus::{Execution, Sequence};
+use byzantine_consensus::{Execution, Outcome, Sequence};
 use byzantine_recovery::Rebuild;
 use byzantine_recovery::replay::Event;
 use byzantine_store::snapshots::{Floor, Snapshots};
@@ -194,6 +194,11 @@ impl Lifecycle {
         if self.is_directory() {
             self.directory.observe(batch);
         }
+    }
+
+    /// Takes note of the outcomes of a batch's items from `first` on, which a replay must repeat.
+    pub(crate) fn note_given(&mut self, batch: &Execution, first: usize, outcomes: &[Outcome]) {
+        self.replayer.note_given(batch, first, outcomes);
     }
 
     /// Sets the last call that the app must have executed to be ready.
@@ -528,18 +533,21 @@ impl Lifecycle {
         self.check_for_hang().await;
     }
 
-    /// Discards the app's state if it lacks a write that the other replicas have acknowledged. This
-    /// replica gave no answer to that write and so was not outvoted; without this check, the gap
-    /// would show only in a later wrong response.
+    /// Discards the app's state if a replay has skipped a write that the other replicas have
+    /// acknowledged since, or has got another response to it. This replica gave no answer to that write
+    /// and so was not outvoted; without this check, the gap would show only in a later wrong response.
     async fn review_skipped(&mut self) {
         let Phase::Running { instance, applied } = self.phase.get() else {
             return;
         };
-        let skipped = self.replayer.wrongly_skipped().await;
-        if let Some(ordinal) = skipped.filter(|it| it <= applied) {
+        let lacking = match self.replayer.wrongly_skipped().await {
+            None => self.replayer.wrongly_replayed().await,
+            skipped => skipped,
+        };
+        if let Some(ordinal) = lacking.filter(|it| it <= applied) {
             tracing::warn!(
                 ordinal,
-                "the other replicas have acknowledged a write that was skipped here"
+                "the other replicas have acknowledged a write that was skipped or has differed here"
             );
             let instance = Some(instance.clone());
             self.discard(instance, ordinal).await;
@@ -669,6 +677,7 @@ impl Lifecycle {
             _ => u64::MAX,
         };
         self.replayer.observe(Event::Diverged { kept });
+        self.replayer.disown_given();
     }
 
     /// Begins to track a new instance that has executed the calls up to `applied`.

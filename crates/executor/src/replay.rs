@@ -5,6 +5,7 @@
 pub(super) mod check;
 mod declared;
 mod markers;
+mod uncertified;
 mod voids;
 
 use std::ops::Range;
@@ -22,7 +23,7 @@ use byzantine_base::telemetry::status::{ReplayDifferences, ReplayProgress};
 use byzantine_behavior::Feature;
 use byzantine_config::ReadPaths;
 use byzantine_consensus::limits::BLOB_BYTES;
-use byzantine_consensus::{Answer, Execution, ExecutionItem, OutcallVote, Sequence};
+use byzantine_consensus::{Answer, Execution, ExecutionItem, OutcallVote, Outcome, Sequence};
 use byzantine_determinism::Drift;
 use byzantine_recovery::differences;
 use byzantine_recovery::replay::{
@@ -37,6 +38,7 @@ use check::{Expected, Finding, certified, difference, is_failure, is_success, is
 use declared::Declared;
 use markers::Markers;
 use tokio::time::Instant;
+use uncertified::Uncertified;
 use voids::Voids;
 
 use super::app::caller::{CallResult, Caller, LateResult, OrderedCall};
@@ -94,6 +96,7 @@ pub(super) struct Replayer {
     has_admitted: bool,
     /// The last write whose certified response the app must repeat.
     owed: u64,
+    uncertified: Uncertified,
 }
 
 /// One replay: the app, and how far to bring it.
@@ -143,12 +146,27 @@ impl Replayer {
             has_declared_difference: false,
             has_admitted: false,
             owed: u64::MAX,
+            uncertified: Uncertified::default(),
         }
     }
 
     /// Rule 92: an app that gives another response to a later write only counts as outvoted.
     pub(super) const fn set_owed(&mut self, call: u64) {
         self.owed = call;
+    }
+
+    /// Takes note of this replica's outcomes for the items of a batch, from `first` on. A `Durable` app
+    /// would store the wrong one of two differing responses for good, so only a certificate judges it.
+    pub(super) fn note_given(&mut self, batch: &Execution, first: usize, outcomes: &[Outcome]) {
+        if self.kind.is_replayed() {
+            let certified = self.history.last_certified();
+            (self.uncertified).note_given((batch, first), outcomes, certified);
+        }
+    }
+
+    /// The outcomes so far came from a wrong state, so no replay must repeat them.
+    pub(super) fn disown_given(&mut self) {
+        self.uncertified = Uncertified::default();
     }
 
     pub(super) const fn planner(&self) -> &Planner<Instance> {
@@ -180,6 +198,7 @@ impl Replayer {
         self.observe(Event::Rebuilding);
         (self.differences, self.has_declared_difference) = (None, false);
         self.has_admitted = false;
+        self.uncertified.start_over();
         health.set_differences(None);
     }
 
@@ -527,7 +546,16 @@ impl Replayer {
             let how = "has succeeded, although it had failed";
             return remedy.map_or(Ok(()), |_| self.found(health, item, how, remedy));
         }
-        let Some(expected) = call.expected.filter(|it| !it.is_met_by(answer)) else {
+        let is_pending = call.ordered.batch.recorded.is_none() && is_write(item);
+        let given = self.uncertified.given(ordinal).filter(|_| is_pending);
+        let given = given.as_ref().and_then(|it| Expected::of_answer(item, it));
+        let given = given.filter(|it| !it.is_failure());
+        if is_pending && given.is_none() {
+            let batch = call.ordered.batch.sequence;
+            (self.uncertified).note_unchecked(batch, ordinal, answer.clone());
+        }
+        let expected = call.expected.or(given.as_ref());
+        let Some(expected) = expected.filter(|it| !it.is_met_by(answer)) else {
             return Ok(());
         };
         if ordinal > self.owed && !self.planner.is_new_version() {
@@ -584,7 +612,8 @@ impl Replayer {
     fn kind_of_difference(&self, call: OrderedCall<'_>, answer: &Answer) -> Difference {
         match answer {
             _ if self.is_excused(call.item, call.ordinal) => Difference::Excused,
-            _ if is_failure(answer) => Difference::Failure,
+            // The replay is repeated, since the certificate may yet overrule this replica's response.
+            _ if is_failure(answer) || call.batch.recorded.is_none() => Difference::Failure,
             _ => Difference::Success,
         }
     }
@@ -662,6 +691,19 @@ impl Replayer {
                 return Some(call);
             }
             self.observe(Event::Unacknowledged(call));
+        }
+        None
+    }
+
+    /// The first write that was replayed before its certification, and has another response since.
+    pub(super) async fn wrongly_replayed(&mut self) -> Option<u64> {
+        while let Some((batch, replayed)) = self.uncertified.first_unchecked() {
+            let call = replayed.0;
+            let differs = self.contradicts(batch, &[replayed]).await?;
+            self.uncertified.note_checked(call);
+            if differs {
+                return Some(call);
+            }
         }
         None
     }

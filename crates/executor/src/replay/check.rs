@@ -38,9 +38,13 @@ impl<'a> Expected<'a> {
     /// `None` for a call that is not certified yet, and for one with a certified 502, whose effect
     /// on the app is unknown.
     pub(crate) fn of(batch: &'a Execution, position: usize) -> Option<Self> {
-        let answer = recorded(batch, position)?;
+        Self::of_answer(batch.items.get(position)?, recorded(batch, position)?)
+    }
+
+    /// The same for any answer to an item.
+    pub(super) fn of_answer(item: &ExecutionItem, answer: &'a Answer) -> Option<Self> {
         let leaf = leaf(answer).filter(|it| it.kind == LeafKind::App && it.status != 502)?;
-        (leaf.index == batch.items.get(position)?.place.index).then_some(Self { answer, leaf })
+        (leaf.index == item.place.index).then_some(Self { answer, leaf })
     }
 
     pub(crate) const fn is_failure(&self) -> bool {

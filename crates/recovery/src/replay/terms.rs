@@ -134,7 +134,7 @@ pub enum Harm {
 pub enum Difference {
     /// A response below 500.
     Success,
-    /// A 5xx.
+    /// A 5xx, or another response than the member's own where none is certified yet. Either may pass.
     Failure,
     /// Any response, where the certified one may have depended on a void write.
     Excused,

@@ -272,6 +272,46 @@ fn a_refused_read_that_a_replay_admits_is_named_before_other_differences() {
     });
 }
 
+/// Two apps are held, so the write has no certificate while replica 0 replays it.
+#[test]
+fn a_replay_that_refuses_an_uncertified_write_does_not_serve_without_it() {
+    for (kind, has_responded) in [("Directory", true), ("Memory", true), ("Memory", false)] {
+        run(async move {
+            let patient = json!({"app": {"timeout": "1m"}});
+            let mut shop = Shop::start(Launch::new(kind, app).with(patient)).await;
+            let faults = shop.service.faults.clone();
+            if !has_responded {
+                shop.service.reconfigure(json!({"app": {"timeout": "1s"}}));
+                shop.service.stop_replicas([0]).await;
+                shop.service.start().await;
+                faults.add("held-0");
+            }
+            faults.add("held-2");
+            faults.add("held-3");
+            let rotate = async {
+                sleep(Duration::from_secs(2)).await;
+                let starts = faults.count("starts-0");
+                faults.add("rotated-0");
+                shop.service.kill(0, Part::App);
+                faults.clear("held-0");
+                sleep(Duration::from_secs(3)).await;
+                assert!(faults.count("starts-0") > starts);
+                faults.clear("held-2");
+                faults.clear("held-3");
+            };
+            let (call, client) = (
+                Call::post("/strict", &json!(1), shop.key()),
+                shop.service.client(),
+            );
+            let (response, ()) = tokio::join!(client.call(&call, 1), rotate);
+            assert_eq!(response.status(), 200);
+            sleep(Duration::from_secs(30)).await;
+            reports(&shop.service, 0, |status| status.app.replay_mismatch).await;
+            assert!(!shop.service.is_ready(0).await);
+        });
+    }
+}
+
 /// Stores a row for each POST in a file that begins like a database of `SQLite`.
 ///
 /// | Path | Effect |
@@ -284,7 +324,7 @@ fn a_refused_read_that_a_replay_admits_is_named_before_other_differences() {
 ///
 /// A write drops its connection during `throws`, and does so after its effect during `regrets`. During
 /// `pages`, it gets a 500 whose page differs. During `logs`, it also writes a log that differs. During
-/// `lazy`, rows are saved only at SIGTERM.
+/// `lazy`, rows are saved only at SIGTERM. During `held`, a write waits.
 async fn app(process: Process) -> u8 {
     let database = process.directory.join(DATABASE);
     let stored = fs::read_to_string(&database).ok();
@@ -298,7 +338,12 @@ async fn app(process: Process) -> u8 {
             .collect::<Vec<_>>(),
     );
     save(&database, &rows.borrow());
-    let end = process.serve(async |request| handle(&process, &mut rows.borrow_mut(), &request));
+    let end = process.serve(async |request| {
+        while request.method == "POST" && process.has("held") {
+            sleep(Duration::from_millis(50)).await;
+        }
+        handle(&process, &mut rows.borrow_mut(), &request)
+    });
     let code = end.await.code();
     save(&database, &rows.borrow());
     code
