@@ -14,6 +14,9 @@ use byzantine_recovery::{Order, OrderKind, Position};
 /// How long a pause lasts unless it is ordered again, so that no app waits for a command that has died.
 const PAUSE_LIFETIME: Duration = Duration::from_secs(30);
 
+/// The last call before the latest trial of a version. No administrator writes it.
+const BEFORE_TRIAL: &str = "snapshot-after-trial";
+
 /// The orders to one replica.
 #[derive(Debug)]
 pub struct Orders {
@@ -42,6 +45,20 @@ impl Orders {
     /// Deletes the order of this kind, if there is one.
     pub fn withdraw(&self, kind: OrderKind) -> io::Result<()> {
         byzantine_files::ignore_missing(fs::remove_file(self.path(kind)))
+    }
+
+    /// Rule 81: records the call that a snapshot must include once the proposed switch has ended.
+    pub fn set_before_trial(&self, call: u64) -> io::Result<()> {
+        let text = Order::Snapshot(call).to_text();
+        byzantine_files::write_atomically(&self.data.join(BEFORE_TRIAL), text.as_bytes())
+    }
+
+    /// The call of [`Self::set_before_trial`]. If it is unreadable, the trial's replica only replays.
+    pub fn before_trial(&self) -> Option<u64> {
+        match read(&self.data.join(BEFORE_TRIAL), OrderKind::Snapshot) {
+            Ok((Order::Snapshot(call), _)) => Some(call),
+            _ => None,
+        }
     }
 
     /// Whether voiding this request is approved.

@@ -12,8 +12,9 @@ use std::time::Duration;
 use byzantine_base::config::limits::VOTE_LIFETIME_MS;
 use byzantine_base::message::point_request::{self, Signed};
 use byzantine_base::runtime::tasks::run_blocking;
+use byzantine_config::Operation;
 use byzantine_executor::AcknowledgedWrites;
-use byzantine_proof::{Digest, ReplicaId, SecretKey};
+use byzantine_proof::{Digest, ReplicaId, SecretKey, Switch};
 use byzantine_recovery::directory::{Condition, Duty, Event, Report, View};
 use byzantine_recovery::{Order, OrderKind, RestartPlace};
 use byzantine_store::differences::SharedDifferences;
@@ -81,7 +82,7 @@ impl PointMember {
                 None => None,
             };
             let view = self.view(kept.as_ref());
-            self.demand_for_guests(&view, &mut demanded_for);
+            self.demand_for_successor(&view, &mut demanded_for);
             self.do_duties(&view, &mut after_approved).await;
             let report = point_state.member().report(&view);
             let point_report = self.point_report(&report, kept);
@@ -131,6 +132,10 @@ impl PointMember {
         view.opposed = self.differences.opposed();
         view.staged = self.store.staged().map(|it| it.digest());
         self.orders.add_to(&mut view);
+        let is_proposed = matches!(&*self.proposal.borrow(), Proposal::Valid(next) if next.configuration.switch().is_some());
+        if !is_proposed {
+            view.demanded = view.demanded.max(self.orders.before_trial());
+        }
         view.is_approval_used = view.approval.is_some_and(|approved| {
             self.store.offers().iter().any(|offer| {
                 let summary = &offer.summary;
@@ -146,24 +151,36 @@ impl PointMember {
         view
     }
 
-    /// Rule 81: demands a point once for each approved successor with guests, who cannot vote for one
-    /// although their replay may differ. The demand is stored as an order, because the successor may
-    /// begin before the point. `last` is the successor of the last demand.
-    fn demand_for_guests(&self, view: &View, last: &mut Option<Digest>) {
+    /// Rule 81: demands a point once for each successor that leaves a replica without the app's files:
+    /// at once for approved guests, and for a trial once its switch has ended. A guest cannot vote for a
+    /// point although its replay may differ. The demand is stored, because the successor may begin, or
+    /// this process end, before the point. `last` is the successor of the last demand.
+    fn demand_for_successor(&self, view: &View, last: &mut Option<Digest>) {
         let Proposal::Valid(successor) = self.proposal.borrow().clone() else {
             return;
         };
+        let next = &successor.configuration;
+        // The dry run of a command must restart no app.
+        let is_release = |switch: &Switch| Operation::of_label(&switch.version).is_none();
+        let is_trial = !successor.approved
+            && next.pauses_at_restart_point()
+            && next.switch().is_some_and(is_release);
+        let has_guests = successor.approved && !successor.joining.is_empty();
         // Until its app serves, the member may not know the last call.
-        if !successor.approved || successor.joining.is_empty() || view.app != Condition::Serving {
+        if !(is_trial || has_guests)
+            || view.app != Condition::Serving
+            || last.replace(next.digest()) == Some(next.digest())
+        {
             return;
         }
-        let digest = successor.configuration.digest();
         let call = self.store.point_state().member().last_call();
-        if last.replace(digest) != Some(digest)
-            && view.demanded < Some(call)
-            && let Err(error) = self.orders.give(Order::Snapshot(call))
-        {
-            tracing::warn!(%error, "cannot demand a snapshot for the new replicas; run `byz snapshot`");
+        let stored = match is_trial {
+            true => self.orders.set_before_trial(call),
+            false if view.demanded < Some(call) => self.orders.give(Order::Snapshot(call)),
+            false => Ok(()),
+        };
+        if let Err(error) = stored {
+            tracing::warn!(%error, "cannot demand a snapshot for other replicas; run `byz snapshot`");
         }
     }
 

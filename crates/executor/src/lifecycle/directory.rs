@@ -30,6 +30,7 @@ use byzantine_status::Cause;
 use byzantine_store::directory_snapshots::{
     DirectorySnapshots, PointState, RestartPoint, Shutdown, Topic,
 };
+use byzantine_store::orders::Orders;
 use byzantine_store::snapshots::Snapshots;
 use tokio::time::Instant;
 
@@ -85,6 +86,14 @@ pub(crate) const fn stop_ordinal(call: u64, is_repeated: bool) -> u64 {
 /// meanwhile.
 const START_PAUSE: Duration = Duration::from_secs(10);
 
+/// How long a replica that starts after a trial waits for the snapshot that follows it, and how long
+/// unless the others serve without it.
+const RETURN_WAIT: Duration = Duration::from_secs(45);
+const RETURN_WAIT_IF_NEEDED: Duration = Duration::from_secs(10);
+
+const RETURNING: &str =
+    "A switch was tried, and the replica waits for the snapshot that follows it.";
+
 const DOES_NOT_START: &str = "The app exits at each start on its restored files, so its replay cannot \
     begin. Next: see its log, and correct it.";
 
@@ -139,6 +148,10 @@ pub(crate) struct Directory {
     pub(super) is_muted: bool,
     /// When to try again to start an app that has failed to start.
     next_start: Option<Instant>,
+    /// Rule 45: the last call before the latest trial, until the first start of the app.
+    before_trial: Option<u64>,
+    /// Since when the replica has waited for a snapshot with that call, in place of a replay.
+    returned: Option<Instant>,
 }
 
 /// The [`Directory`] if the app has that state type. Dereferencing it asserts that.
@@ -185,6 +198,9 @@ impl Lifecycle {
             self.directory.point_state().tell(directory::Event::Resumed);
             self.snapshots.satisfied();
         }
+        if self.directory.returned.take().is_some() {
+            self.snapshots.satisfied();
+        }
         let differences = self.snapshots.differences();
         let owed =
             (self.directory.is_muted && differences.is_active()).then(|| differences.lock().owed());
@@ -201,6 +217,11 @@ impl Lifecycle {
             }
         };
         tracing::info!(applied, "restored the app's files and started it");
+        if self.directory.before_trial.take() > Some(applied) {
+            self.directory.returned = Some(Instant::now());
+            self.health.rebuilding(RETURNING);
+            return self.phase.enter(Phase::Halted { instance });
+        }
         self.begin_rebuild(instance, applied);
         self.end_pause_point().await;
         self.replay_across_points(end).await;
@@ -419,6 +440,7 @@ impl Lifecycle {
         if self.is_halted()
             && (self.directory.rebuilds.take_due(Instant::now())
                 || starts_again
+                || self.directory.has_waited_after_trial()
                 || self.directory.has_differed
                     && (self.directory.has_later_snapshot() || self.directory.may_resume()))
         {
@@ -739,6 +761,8 @@ impl Directory {
             has_differed: false,
             is_muted: false,
             next_start: None,
+            before_trial: Orders::of(&parts.config.data).before_trial(),
+            returned: None,
         })
     }
 
@@ -815,6 +839,18 @@ impl Directory {
             self.report.want(self.started_in.unwrap_or_default());
         }
         has_one
+    }
+
+    fn has_waited_after_trial(&self) -> bool {
+        self.returned.is_some_and(|since| {
+            let is_spare = self.store.view().is_spare();
+            let limit = if is_spare {
+                RETURN_WAIT
+            } else {
+                RETURN_WAIT_IF_NEEDED
+            };
+            self.has_later_snapshot() || since.elapsed() >= limit
+        })
     }
 
     /// Discards the snapshots that no quorum has confirmed; true if there were any.

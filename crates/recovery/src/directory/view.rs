@@ -181,6 +181,12 @@ impl View {
         self.reports().filter(|it| says(it)).count()
     }
 
+    /// Whether its peers are a quorum that serves without this member.
+    pub fn is_spare(&self) -> bool {
+        let serving = self.count(|it| it.app == Condition::Serving);
+        self.seat.is_some_and(|it| serving >= it.quorum)
+    }
+
     /// Whether too many peers report that their replays differ for a quorum to serve.
     pub(super) fn has_lost_quorum(&self) -> bool {
         let differing = self.count(|it| it.app == Condition::Differs);

@@ -76,6 +76,14 @@ async fn shop(process: Process) -> u8 {
     end.code()
 }
 
+fn pause_for(version: &str) -> Change {
+    Change::Pause(Switch {
+        version: version.to_owned(),
+        handover: Handover::Snapshot,
+        max_pause_ms: MAX_PAUSE_MS,
+    })
+}
+
 struct Shop(Service);
 
 impl Shop {
@@ -164,19 +172,43 @@ impl Shop {
         let current = self.configuration(0).await.unwrap();
         let next = current.successor(change).unwrap();
         for replica in replicas {
-            let keys = self.0.replica_directory(*replica).join("keys");
-            Configurations::new(&keys).approve(&next).unwrap();
+            self.configurations(*replica).approve(&next).unwrap();
         }
         next
     }
 
     async fn begin_pause(&self, version: &str, replicas: &[u8]) -> Configuration {
-        let switch = Switch {
-            version: version.to_owned(),
-            handover: Handover::Snapshot,
-            max_pause_ms: MAX_PAUSE_MS,
-        };
-        self.approve(Change::Pause(switch), replicas).await
+        self.approve(pause_for(version), replicas).await
+    }
+
+    /// Proposes a version, and lets replica 3 try it.
+    async fn begin_trial(&mut self, version: &str) {
+        let current = self.configuration(0).await.unwrap();
+        let next = current.successor(pause_for(version)).unwrap();
+        for replica in ALL {
+            self.configurations(replica).propose(&next).unwrap();
+        }
+        self.handed_over(3).await;
+        self.restart_spare_as(version).await;
+        let phase = async || self.said(3, "/appVersion/phase").await;
+        until("the trial passes", phase, |phase| phase == "Passed").await;
+    }
+
+    async fn refuse_trial(&mut self) {
+        for replica in ALL {
+            self.configurations(replica).withdraw().unwrap();
+        }
+        self.restart_spare_as(INITIAL_VERSION).await;
+    }
+
+    async fn restart_spare_as(&mut self, version: &str) {
+        self.0.stop_replicas([3]).await;
+        self.0.reconfigure(json!({"app": {"version": version}}));
+        self.0.spawn_replica(3);
+    }
+
+    fn configurations(&self, replica: u8) -> Configurations {
+        Configurations::new(&self.0.replica_directory(replica).join("keys"))
     }
 
     /// Pauses the service, and returns the different digests that these replicas hand over.
@@ -260,6 +292,40 @@ fn a_new_version_that_ruins_the_files_in_the_pause_costs_no_replay() {
         let left = shop.0.replica_directory(0).join("ledger/versions/v2");
         assert!(!left.exists());
     });
+}
+
+#[test]
+fn the_replica_of_a_trial_returns_without_a_replay() {
+    for is_paused in [false, true] {
+        run(async move {
+            let mut shop = Shop::open(&[]).await;
+            shop.0.faults.add("rotated");
+            shop.begin_trial("v2").await;
+            assert_eq!(shop.0.faults.count("starts-0"), 1);
+            if is_paused {
+                shop.pause("v2", &[0, 1, 2]).await;
+                shop.abort(&[0, 1, 2]).await;
+            }
+            shop.refuse_trial().await;
+            shop.0.ready(3).await;
+            shop.has_resumed().await;
+            assert_eq!(shop.0.faults.count("starts-0"), 2);
+        });
+    }
+}
+
+#[test]
+fn the_replica_of_a_trial_replays_if_it_can_get_no_snapshot() {
+    for is_needed in [false, true] {
+        run(async move {
+            let mut shop = Shop::open(&["log"]).await;
+            shop.begin_trial("v2").await;
+            shop.0.kill_replicas(is_needed.then_some(2)).await;
+            shop.refuse_trial().await;
+            shop.0.ready(3).await;
+            assert_eq!(shop.said(3, "/past/replayedCalls").await, 3);
+        });
+    }
 }
 
 #[test]
