@@ -85,10 +85,16 @@ async fn back_up(arguments: &OnlineBackupArguments) -> Result<ExitCode, CliError
         let removed = destination.remove_old(&service, &path, &mut deleted);
         let (path, sequence) = (path.display().to_string(), report.sequence);
         report.uncertified.iter().for_each(output::warn);
+        if let Some(why) = &report.uncopied {
+            output::warn(format_args!(
+                "the app's files could not be copied ({why}), so only a replay can restore the writes \
+                 after the backup's snapshot\n  next: run `byz snapshot`, and make another backup"
+            ));
+        }
         match arguments.output {
             OutputFormat::Json => output::print_json(&json!({
                 "file": path, "replica": number, "sequence": sequence, "bytes": bytes,
-                "deleted": deleted, "uncertified": report.uncertified,
+                "deleted": deleted, "uncertified": report.uncertified, "uncopied": report.uncopied,
             })),
             OutputFormat::Text => {
                 output::print(format_args!(

@@ -12,6 +12,7 @@
 mod acknowledged;
 mod app;
 mod audit;
+mod backup_copy;
 mod batch;
 mod contents;
 pub mod determinism;
@@ -180,6 +181,8 @@ pub struct Executor {
     /// Without it, the app gets only committed batches.
     tentative: Option<Tentative>,
     telemetry: Arc<Telemetry>,
+    /// Since when a backup has waited for a copy of the app's files.
+    copy_wanted_since: Option<tokio::time::Instant>,
 }
 
 impl Executor {
@@ -220,6 +223,7 @@ impl Executor {
             interposer: parts.interposer,
             switching: parts.switching,
             telemetry: parts.telemetry,
+            copy_wanted_since: None,
         })
     }
 
@@ -266,6 +270,7 @@ impl Executor {
                 self.tend_readers().await;
             }
             self.serve_unordered_reads().await;
+            self.copy_for_backup().await;
             if is_idle {
                 self.lifecycle.begin_idle()?;
             }

@@ -168,6 +168,11 @@ impl Lifecycle {
         lifecycle
     }
 
+    /// Whether the app is a `Directory` app whose files are usable after a kill.
+    pub(crate) fn is_crash_safe(&self) -> bool {
+        (self.directory.get()).is_some_and(|directory| directory.stops.is_crash_safe())
+    }
+
     pub(crate) const fn health(&self) -> &Health {
         &self.health
     }

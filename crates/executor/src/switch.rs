@@ -38,7 +38,7 @@ pub struct Switching {
     pub(super) roles: Roles,
     settings: Arc<VersionSettings>,
     versions: Arc<Versions>,
-    ledger: Arc<Ledger>,
+    pub(super) ledger: Arc<Ledger>,
     attempts: watch::Sender<Option<Attempt>>,
     /// The last role for which `hand_over_if_asked` has run, and when it must run again; `None`
     /// once its work is done.

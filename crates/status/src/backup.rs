@@ -46,6 +46,9 @@ pub struct BackupReport {
     /// Present if it has an uncertified snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uncertified: Option<UncertifiedSnapshot>,
+    /// Why it lacks a copy of the files of a running `Directory` app, if it should have one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub uncopied: Option<String>,
 }
 
 /// The snapshot of a `Directory` app that a backup has although the replicas have not certified it.

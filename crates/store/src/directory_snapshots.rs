@@ -64,6 +64,7 @@ mod point_state;
 mod purging;
 mod record;
 mod roots;
+mod running_copy;
 mod scan;
 mod shutdown;
 mod skipped;
@@ -80,7 +81,7 @@ use std::collections::HashSet;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, mpsc};
 
 use apply::Leftovers;
 use byzantine_base::config::StateDirectory;
@@ -115,6 +116,7 @@ pub use point_report::{Peers, PointReport};
 pub use point_state::PointState;
 use record::Record;
 use roots::Roots;
+pub use running_copy::{Copied, RunningCopy};
 use shutdown::LastShutdown;
 pub use shutdown::Shutdown;
 pub(crate) use skipped::SkippedPoints;
@@ -168,6 +170,8 @@ pub struct DirectorySnapshots {
     chunks: Arc<Chunks>,
     catalog: Mutex<Catalog>,
     copies: Mutex<Copies>,
+    /// Where a backup waits for a copy of the running app's files.
+    copy_request: Mutex<Option<mpsc::Sender<Copied>>>,
     failed_writes: Mutex<Record<FailedWrites>>,
     point_state: PointState,
     /// Not set at startup, so that the chunks of an interrupted transfer stay.
@@ -199,6 +203,7 @@ impl DirectorySnapshots {
             chunks: Arc::new(Chunks::open(store.join(CHUNKS))?),
             catalog: Mutex::new(Catalog::open(store.join(RECORDS))?),
             copies: Mutex::new(Copies::load(&store)?),
+            copy_request: Mutex::default(),
             failed_writes: Mutex::new(FailedWrites::load(&store)),
             point_state: PointState::default(),
             has_garbage: AtomicBool::new(false),

@@ -136,7 +136,7 @@ impl Lifecycle {
 
     /// Rule 84: records the acknowledged writes that a `Directory` app has failed, and forgets those
     /// that an agreed snapshot has settled.
-    pub(super) async fn review_failed_writes(&mut self) {
+    pub(crate) async fn review_failed_writes(&mut self) {
         let Some(directory) = self.directory.get() else {
             return;
         };

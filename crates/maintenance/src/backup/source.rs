@@ -1,21 +1,24 @@
 //! Takes a backup of a running replica.
 //!
-//! It reads the ledger piece by piece, so it keeps no transaction open and needs no disk space.
+//! It reads the ledger piece by piece, so it keeps no transaction open. It needs disk space only for
+//! what a `Directory` app has changed since its last snapshot.
 
 use std::collections::HashSet;
 use std::fs::File;
 use std::io::{self, BufWriter, ErrorKind, Read as _, Write};
 use std::sync::Arc;
+use std::sync::mpsc::RecvTimeoutError;
+use std::time::{Duration, Instant};
 
 use byzantine_base::error::SidecarError;
 use byzantine_config::{Config, StateKind};
 use byzantine_consensus::{Blob, Entries, Entry, LedgerState, Sequence};
-use byzantine_proof::{Chain, Configuration, ReplicaId, SecretKey};
+use byzantine_proof::{Chain, Configuration, Digest, ReplicaId, SecretKey};
 use byzantine_status::{BackupReport, BackupRequest};
 use byzantine_store::archive;
 use byzantine_store::blobs::BlobStore;
 use byzantine_store::configurations::Configurations;
-use byzantine_store::directory_snapshots::{BackupCopy, DirectorySnapshots, Summary};
+use byzantine_store::directory_snapshots::{BackupCopy, Copied, DirectorySnapshots, Kept, Summary};
 use byzantine_store::disk_space::DiskMonitor;
 use byzantine_store::keystore::Keystore;
 use byzantine_store::ledger::{Hold, Ledger, LedgerError};
@@ -34,6 +37,12 @@ const SWITCHING: &str = "it is switching to another app version";
 
 /// A large body is included again only after so many others.
 const REMEMBERED_BODIES: usize = 1 << 15;
+
+/// How long the app may take to finish its calls before its files are copied.
+const COPY_WAIT: Duration = Duration::from_secs(15);
+
+/// How often the client hears from a backup that waits for that copy.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What a replica's backups are made of.
 pub struct Source {
@@ -95,7 +104,11 @@ impl Source {
             return Err(refused(why, "try again when `byz status` is healthy"));
         }
         let hold = self.ledger.hold(Arc::clone(&self.disk));
-        let end = self.ledger.tip();
+        // A refusal comes before the copy, which may take long.
+        self.chain(&self.ledger.tip())?;
+        let copied = self.running_copy(&mut progress)?;
+        let running = copied.as_ref().ok().and_then(Option::as_ref);
+        let end = running.map_or_else(|| self.ledger.tip(), |copy| copy.end.clone());
         let chain = self.chain(&end)?;
         let key = self.key(&chain)?;
         if lacks_keys(&chain, &self.ledger.anchor(), &end) {
@@ -108,15 +121,9 @@ impl Source {
             end: &end,
             first_bodies: self.ledger.first_bodies(),
         };
-        let snapshot = self.snapshot(&extent)?;
+        let snapshot = self.usable_snapshot(&extent)?;
         let point = snapshot.as_ref().map(Snapshot::point);
-        if let Some(why) = extent.obstacle(point)? {
-            let next =
-                "wait for a snapshot that the replicas agree on; `byz status` shows the cause";
-            let why = format!("the app could not be rebuilt from a backup: {why}");
-            return Err(refused(why, next));
-        }
-        let copy = self.copy(&extent, point)?;
+        let copy = self.copy(&extent, point, running.map(|copy| &copy.kept))?;
         let uncertified = (copy.as_ref().filter(|copy| copy.is_snapshot))
             .map(|copy| extent.uncertified(copy.kept.extent.finished));
         let copy = copy.map(|copy| {
@@ -130,15 +137,22 @@ impl Source {
         let output = Encryptor::new(output, &recipients)?;
         let mut writer = Writer::new(output, copy.as_ref().map(|(record, _)| record))?;
         self.put_head(&mut writer, &chain, end.sequence)?;
+        let mut written = HashSet::new();
         if let Some(snapshot) = snapshot {
-            snapshot.put(&mut writer, self.replica())?;
+            snapshot.put(&mut writer, self.replica(), &mut written)?;
         }
         if let Some((store, (record, stored))) = self.snapshots.directories().zip(copy) {
-            put_chunks(&mut writer, &record, (store, &stored), self.replica())?;
+            put_chunks(
+                &mut writer,
+                &record,
+                (store, &stored),
+                self.replica(),
+                &mut written,
+            )?;
         }
         self.put_files(&mut writer, request)?;
-        let mut copied = |sequence| progress(sequence, end.sequence);
-        extent.first_bodies = self.put_log(&mut writer, &hold, (&chain, &end), &mut copied)?;
+        let mut logged = |sequence| progress(sequence, end.sequence);
+        extent.first_bodies = self.put_log(&mut writer, &hold, (&chain, &end), &mut logged)?;
         let needed = point.map_or(Sequence(0), |it| it.sequence).next();
         if extent.state != StateKind::None && needed < extent.first_bodies {
             return Err(overtaken());
@@ -147,8 +161,46 @@ impl Source {
         Ok(BackupReport {
             sequence: end.sequence.0,
             uncertified,
+            uncopied: copied.as_ref().err().cloned(),
             ..BackupReport::default()
         })
+    }
+
+    /// Has the executor copy the files of a running `Directory` app.
+    fn running_copy(
+        &self,
+        progress: &mut impl FnMut(Sequence, Sequence) -> io::Result<()>,
+    ) -> Result<Copied> {
+        let Some(store) = self.snapshots.directories() else {
+            return Ok(Ok(None));
+        };
+        let (response, began) = (store.ask_for_copy(), Instant::now());
+        loop {
+            match response.recv_timeout(PROGRESS_INTERVAL) {
+                Ok(copied) => return Ok(copied),
+                Err(RecvTimeoutError::Disconnected) => {
+                    return Ok(Err("the app is busy, or is being rebuilt".to_owned()));
+                }
+                Err(RecvTimeoutError::Timeout) => {
+                    let told = progress(Sequence(0), self.ledger.sequence());
+                    if told.is_err() || began.elapsed() >= COPY_WAIT {
+                        store.take_copy_request();
+                    }
+                    told?;
+                }
+            }
+        }
+    }
+
+    /// [`Self::snapshot`], or a refusal if the app could not be rebuilt from that and the log.
+    fn usable_snapshot(&self, extent: &Extent<'_>) -> Result<Option<Snapshot<'_>>> {
+        let snapshot = self.snapshot(extent)?;
+        let Some(why) = extent.obstacle(snapshot.as_ref().map(Snapshot::point))? else {
+            return Ok(snapshot);
+        };
+        let next = "wait for a snapshot that the replicas agree on; `byz status` shows the cause";
+        let why = format!("the app could not be rebuilt from a backup: {why}");
+        Err(refused(why, next))
     }
 
     /// A version that is on trial has files that the service never had.
@@ -223,7 +275,12 @@ impl Source {
     }
 
     /// What a restore can continue from if its replay after the `certified` snapshot differs.
-    fn copy(&self, extent: &Extent<'_>, certified: Option<Point>) -> Result<Option<BackupCopy>> {
+    fn copy(
+        &self,
+        extent: &Extent<'_>,
+        certified: Option<Point>,
+        running: Option<&Kept>,
+    ) -> Result<Option<BackupCopy>> {
         let Some(store) = self.snapshots.directories() else {
             return Ok(None);
         };
@@ -231,10 +288,10 @@ impl Source {
         let snapshots = store.clean_offers().into_iter().map(|offer| offer.summary);
         for snapshot in snapshots.filter(|snapshot| snapshot.point.ordinal > start) {
             if extent.obstacle(Some((&snapshot).into()))?.is_none() {
-                return Ok(store.backup_copy(Some(snapshot)));
+                return Ok(store.backup_copy(running, Some(snapshot)));
             }
         }
-        Ok(store.backup_copy(None))
+        Ok(store.backup_copy(running, None))
     }
 
     fn put_head(
@@ -385,7 +442,12 @@ impl Snapshot<'_> {
         }
     }
 
-    fn put(self, writer: &mut Writer<impl Write>, replica: ReplicaId) -> Result<()> {
+    fn put(
+        self,
+        writer: &mut Writer<impl Write>,
+        replica: ReplicaId,
+        written: &mut HashSet<Digest>,
+    ) -> Result<()> {
         match self {
             Self::App(manifest, file) => {
                 writer.put_with(&Record::Snapshot(manifest.clone()), |data| {
@@ -402,19 +464,20 @@ impl Snapshot<'_> {
             }
             Self::Directory(store, summary) => {
                 let record = Record::DirectorySnapshot(summary.clone());
-                put_chunks(writer, &record, (store, &summary), replica)
+                put_chunks(writer, &record, (store, &summary), replica, written)
             }
         }
     }
 }
 
-/// Writes the record of a directory snapshot or of kept files. A store keeps a snapshot for whoever
-/// fetches it, and no peer has the number `replica`.
+/// Writes the record of a directory snapshot or of kept files, without the chunks that are `written`
+/// already. A store keeps a snapshot for whoever fetches it, and no peer has the number `replica`.
 fn put_chunks(
     writer: &mut Writer<impl Write>,
     record: &Record,
     (store, summary): (&DirectorySnapshots, &Summary),
     replica: ReplicaId,
+    written: &mut HashSet<Digest>,
 ) -> Result<()> {
     let (digest, chunks) = (summary.digest(), store.chunks_of(summary)?);
     let lost = || match record {
@@ -424,7 +487,7 @@ fn put_chunks(
         _ => lost_snapshot(),
     };
     writer.put_with(record, |data| {
-        for chunk in chunks {
+        for chunk in chunks.into_iter().filter(|chunk| written.insert(*chunk)) {
             data.chunk(store.serve(replica, digest, &chunk).ok_or_else(lost)?)?;
         }
         Ok(())

@@ -26,14 +26,26 @@ pub struct BackupCopy {
 }
 
 impl DirectorySnapshots {
-    /// The kept files, or an `uncertified` snapshot of this store if that has later calls.
+    /// The files of the `running` app. Without them, the kept files, or an `uncertified` snapshot of
+    /// this store if that has later calls.
     ///
     /// No record of failed writes goes with them, so they claim only the calls before the first.
-    pub fn backup_copy(&self, uncertified: Option<Summary>) -> Option<BackupCopy> {
+    pub fn backup_copy(
+        &self,
+        running: Option<&Kept>,
+        uncertified: Option<Summary>,
+    ) -> Option<BackupCopy> {
         let kept = self.kept();
         let finished = kept.as_ref().map(|kept| kept.extent.finished);
         let later = uncertified.filter(|snapshot| Some(snapshot.point.ordinal) >= finished);
-        let (mut kept, stored, is_snapshot, failed) = if let Some(snapshot) = later {
+        let (mut kept, stored, is_snapshot, failed) = if let Some(running) = running {
+            (
+                running.clone(),
+                running.summary.clone(),
+                false,
+                self.failed_writes(),
+            )
+        } else if let Some(snapshot) = later {
             let call = snapshot.point.ordinal;
             let kept = Kept {
                 summary: snapshot.as_copy(),
@@ -138,10 +150,12 @@ mod tests {
         replica.write("notes", "some");
         replica.capture(1);
         let chosen = || {
-            let copy = replica.store.backup_copy(replica.store.newest_summary());
+            let copy = replica
+                .store
+                .backup_copy(None, replica.store.newest_summary());
             copy.map(|copy| (copy.is_snapshot, copy.kept.extent.finished))
         };
-        assert!(replica.store.backup_copy(None).is_none());
+        assert!(replica.store.backup_copy(None, None).is_none());
         assert_eq!(chosen(), Some((true, 100)));
         replica.store.note_failed_writes(&[40]);
         assert_eq!(chosen(), Some((true, 39)));

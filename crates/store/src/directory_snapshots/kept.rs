@@ -14,6 +14,7 @@ use byzantine_proof::Digest;
 use byzantine_recovery::KeptCopy;
 
 use super::record::Record;
+use super::roots::Roots;
 use super::{DirectorySnapshots, Node, Offer, RestartPoint, Summary};
 use crate::serving_record::Extent;
 
@@ -68,6 +69,8 @@ pub(super) struct Copies {
     promised: Record<Vec<(Summary, u64)>>,
     /// The copy that the administrator has approved, once all its chunks are here.
     staged: Option<Summary>,
+    /// The copy of the running app that a backup is reading.
+    pub(super) running: Option<Summary>,
     /// The last copy whose databases were looked for, and their digest if it has any.
     databases: Option<(Digest, Option<Digest>)>,
 }
@@ -120,6 +123,7 @@ impl Copies {
             ended: ending_in(store),
             promised: Record::load(store.join("promised"))?,
             staged: None,
+            running: None,
             databases: None,
         })
     }
@@ -128,7 +132,9 @@ impl Copies {
     pub(super) fn all(&self) -> impl Iterator<Item = &Summary> {
         let kept = self.kept.get().iter().map(|it| &it.summary);
         let promised = self.promised.get().iter().map(|it| &it.0);
-        kept.chain(promised).chain(&self.staged)
+        kept.chain(promised)
+            .chain(&self.staged)
+            .chain(&self.running)
     }
 }
 
@@ -142,28 +148,49 @@ impl DirectorySnapshots {
     /// run. `time` is given to files whose own time is not agreed. False if there are no files.
     pub fn keep(
         &self,
-        mut extent: Extent,
+        extent: Extent,
         time: u64,
         is_crash_safe: bool,
     ) -> Result<bool, SnapshotError> {
         let mut roots = lock(&self.roots);
+        let mut summary = self.copy_roots(&mut roots, time)?;
+        if self.verify(&summary).is_err() {
+            // It shared a corrupt chunk with a snapshot. That chunk is gone now, and is stored again.
+            summary = self.copy_roots(&mut roots, time)?;
+            self.verify(&summary)?;
+        }
+        let Some(kept) = self.describe_copy(summary, extent, is_crash_safe)? else {
+            return Ok(false);
+        };
+        self.keep_failed_writes(kept.summary.digest(), kept.extent.finished);
+        lock(&self.copies).kept.set(Some(kept)).map(|()| true)
+    }
+
+    pub(super) fn copy_roots(
+        &self,
+        roots: &mut Roots,
+        time: u64,
+    ) -> Result<Summary, SnapshotError> {
         roots.prepare(false)?;
         roots.use_restored_bases();
         roots.forget_start();
         self.has_garbage.store(true, Ordering::Relaxed);
         let point = RestartPoint { time, ..NO_POINT };
-        let mut summary = self.store_roots(&mut roots, point, false)?.as_copy();
-        if self.verify(&summary).is_err() {
-            // It shared a corrupt chunk with a snapshot. That chunk is gone now, and is stored again.
-            roots.forget_start();
-            summary = self.store_roots(&mut roots, point, false)?.as_copy();
-            self.verify(&summary)?;
-        }
+        Ok(self.store_roots(roots, point, false)?.as_copy())
+    }
+
+    /// Says which writes a new copy has, given those that the app has executed. `None` if it has no files.
+    pub(super) fn describe_copy(
+        &self,
+        summary: Summary,
+        mut extent: Extent,
+        is_crash_safe: bool,
+    ) -> Result<Option<Kept>, SnapshotError> {
         // The directories were emptied or replaced since the app served.
         let is_file = |it: &Node| !matches!(it, Node::Removed | Node::Directory { .. });
         let listing = self.listing(&summary)?;
         if !listing.0.values().any(|it| it.values().any(is_file)) {
-            return Ok(false);
+            return Ok(None);
         }
         // An app that saves only at SIGTERM has left the files as it found them.
         let unchanged = self
@@ -172,13 +199,11 @@ impl DirectorySnapshots {
         if let Some(snapshot) = unchanged.filter(|_| !is_crash_safe) {
             extent.finished = extent.finished.min(snapshot.point.ordinal);
         }
-        self.keep_failed_writes(summary.digest(), extent.finished);
-        let kept = Kept {
+        Ok(Some(Kept {
             summary,
             extent,
             is_crash_safe,
-        };
-        lock(&self.copies).kept.set(Some(kept)).map(|()| true)
+        }))
     }
 
     /// The last call in the newest snapshot that can be restored. It reads all of that one's content,

@@ -5,6 +5,7 @@ mod randomness;
 
 use std::cell::Cell;
 use std::fs;
+use std::time::Duration;
 
 use administration::{back_up, replace, restore};
 use byzantine_harness::{Call, Client};
@@ -13,6 +14,7 @@ use byzantine_scripted::{Launch, Part, Process, Reply, Request, Service, run};
 use byzantine_status::{KeptFiles, Status};
 use byzantine_store::orders::Orders;
 use serde_json::{Value, json};
+use tokio::time::sleep;
 
 use crate::directory::{append, lines, store};
 use crate::restart_points::{approve, caught_up, points, reports, snapshots, take_snapshot};
@@ -42,6 +44,10 @@ async fn app(process: Process) -> u8 {
         Reply::json(200, &"stored")
     };
     process.serve(handle).await.code()
+}
+
+fn crash_safe() -> Launch {
+    Launch::new("Directory", app).with(json!({"directory": {"crashSafe": true}}))
 }
 
 thread_local! {
@@ -136,18 +142,65 @@ fn a_backup_has_the_uncertified_snapshot_from_which_its_restore_serves_every_wri
 #[test]
 fn a_restore_is_not_compared_with_the_uncertified_snapshot() {
     run(async {
-        let launch = Launch::new("Directory", app).with(json!({"directory": {"crashSafe": true}}));
-        let mut service = launch.start().await;
+        let mut service = crash_safe().start().await;
         write(&service, &["/own"]).await;
         request_snapshot(&service).await;
-        write(&service, &["/last"]).await;
         let backup = back_up(&service, 1).await;
-        assert_eq!(backup.report.uncertified.unwrap().later_writes, Some(1));
+        assert_eq!(backup.report.uncertified.unwrap().later_writes, Some(0));
 
         let client = restore(&mut service, &backup).await;
         caught_up(&service).await;
-        assert_eq!(notes(&client).await, json!(["/own", "/last"]));
+        assert_eq!(notes(&client).await, json!(["/own"]));
         assert!(!service.console().contains("but other files"));
+    });
+}
+
+#[test]
+fn a_restore_has_the_writes_after_the_snapshot_that_no_replay_repeats() {
+    for first in ["/first", "/own"] {
+        run(async move {
+            let mut service = crash_safe().start().await;
+            write(&service, &[first]).await;
+            request_snapshot(&service).await;
+            write(&service, &["/dated"]).await;
+            let starts = service.faults.count("starts-1");
+            let backup = back_up(&service, 1).await;
+            assert_eq!(backup.report.uncopied, None);
+            assert_eq!(service.faults.count("starts-1"), starts);
+
+            service.faults.add("expired");
+            let client = restore(&mut service, &backup).await;
+            caught_up(&service).await;
+            assert_eq!(notes(&client).await, json!([first, "/dated"]));
+        });
+    }
+}
+
+#[test]
+fn the_files_of_a_backup_amid_writes_have_each_write_of_its_log() {
+    run(async {
+        let mut service = Launch::new("Directory", app).start().await;
+        let (client, is_done) = (service.client(), Cell::new(false));
+        write(&service, &["/dated"]).await;
+        let traffic = async || {
+            while !is_done.get() {
+                assert_eq!(post(&client, "/dated").await.0, 200);
+            }
+        };
+        let taken = async {
+            sleep(Duration::from_secs(1)).await;
+            let backup = back_up(&service, 1).await;
+            is_done.set(true);
+            backup
+        };
+        let (backup, ..) = tokio::join!(taken, traffic(), traffic(), traffic());
+        // The copy has not changed what the replica stores at its next restart point.
+        take_snapshot(&service).await;
+
+        service.faults.add("expired");
+        restore(&mut service, &backup).await;
+        let files = halted_files(&service, 0).await;
+        assert!(files.lacks.is_none() && files.finished > 4, "{files:#?}");
     });
 }
 

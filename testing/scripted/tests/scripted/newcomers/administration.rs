@@ -65,8 +65,16 @@ pub(super) async fn back_up(service: &Service, replica: u8) -> Backup {
         ..BackupRequest::default()
     };
     writeln!(stream, "{}", serde_json::to_string(&request).unwrap()).unwrap();
-    // The sidecar accepts the connection, and serves it on a thread while the clock stands still.
-    sleep(Duration::from_millis(100)).await;
+    // The sidecar serves the connection on a thread, which waits for the executor in real time.
+    let reading = std::thread::spawn(|| receive(stream));
+    while !reading.is_finished() {
+        std::thread::sleep(Duration::from_millis(1));
+        sleep(Duration::from_millis(10)).await;
+    }
+    reading.join().unwrap()
+}
+
+fn receive(stream: UnixStream) -> Backup {
     let (mut response, mut bytes) = (BufReader::new(stream), Vec::new());
     loop {
         let mut line = String::new();
