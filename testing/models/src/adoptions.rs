@@ -3,6 +3,8 @@
 //! The administrators of three correct members approve either of two copies, and withdraw that, at any
 //! time. The faulty member signs everything, keeps every signature, and orders any of them at any time.
 
+mod unaided;
+
 use crate::search::Model;
 use crate::{breaks, holds};
 
@@ -31,6 +33,7 @@ pub(crate) fn small() {
         let without = Some(clause);
         breaks(&Adoptions { calls: 2, without }, promise);
     }
+    unaided::small();
 }
 
 pub(crate) fn large() {
@@ -38,6 +41,7 @@ pub(crate) fn large() {
         calls: MOST_CALLS,
         without: None,
     });
+    unaided::hold(3);
 }
 
 #[derive(Debug)]
