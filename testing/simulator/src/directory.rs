@@ -1,4 +1,4 @@
-//! The files of a `Directory` app, and what its sidecars say about them (rules 46 and 81 to 86).
+//! The files of a `Directory` app, and what its sidecars say about them (rules 46, 81 to 86 and 107).
 //!
 //! The files stand beside the bank, which still writes the responses: they are the list of the writes
 //! that the app has executed. A replica whose files are not up to date answers *lost*, so a write is
@@ -6,9 +6,13 @@
 //!
 //! A pause is modelled beside the order, not as two reconfigurations. It begins after the last committed
 //! call, takes two sequences as far as points are concerned, and is aborted before the next call.
+//!
+//! So is a recovery. It keeps all committed calls, carries the next few sequences, and restarts every app.
+//! The requests that it loses are not run: they may have used any key that does not cover its digest.
 
 mod administrator;
 mod liar;
+mod recoveries;
 mod replica;
 
 use std::ops::Range;
@@ -20,10 +24,9 @@ use byzantine_consensus::{
     Body, Digest, Execution, Judgement, Request, Sequence, Settled, UnixMillis,
 };
 use byzantine_recovery::directory::{self as machine, Condition};
-use byzantine_recovery::{
-    KeptCopy, LastPoint, PointFinder, PointRequest, RestartPlace, RestartSchedule,
-};
+use byzantine_recovery::{KeptCopy, PointFinder, PointRequest, RestartPlace, RestartSchedule};
 
+use self::recoveries::Recoveries;
 use crate::app::Operation;
 use crate::check::{DirectoryChecks, is_verdict};
 use crate::plan::Plan;
@@ -43,6 +46,8 @@ pub const FILES_ADOPTED: &str = "files adopted";
 pub const FILES_FETCHED: &str = "adopted files fetched";
 pub const FILES_PINNED: &str = "files adopted after their approval";
 pub const SIGNED_UNAIDED: &str = "own files signed without an approval";
+pub const ADOPTED_UNAIDED: &str = "files adopted without a command";
+pub const FAILED_WRITE: &str = "kept files lack a failed write";
 pub const REFUSED: &str = "adoption refused";
 pub const MISPLACED: &str = "adoption misplaced";
 pub const LOSS_ACCEPTED: &str = "loss accepted";
@@ -54,12 +59,19 @@ pub const PAUSE_POINT: &str = "point at a pause";
 pub const RESUMED: &str = "resumed after an abort";
 pub const CRASH_IN_PAUSE: &str = "app ended in a pause";
 pub const PAUSE_REPEATED: &str = "aborted pause repeated";
+pub const RECOVERY_POINT: &str = "point after a recovery";
+pub const POINT_REUSED: &str = "point reused after a recovery";
+pub const FAULTY_MEMBER: &str = "directory beside a faulty member";
+
+/// What must occur in runs whose service is recovered.
+pub const AROUND_RECOVERIES: [&str; 2] = [RECOVERY_POINT, POINT_REUSED];
 
 /// What must occur in runs whose `Directory` app is paused.
 pub const AROUND_PAUSES: [&str; 4] = [PAUSE_POINT, RESUMED, CRASH_IN_PAUSE, PAUSE_REPEATED];
 
 /// What must occur in runs with a `Directory` app.
-pub const AROUND_DIRECTORIES: [&str; 16] = [
+pub const AROUND_DIRECTORIES: [&str; 19] = [
+    FAULTY_MEMBER,
     REPAIR_POINT,
     DEMANDED_POINT,
     DIFFERS,
@@ -69,6 +81,8 @@ pub const AROUND_DIRECTORIES: [&str; 16] = [
     FILES_FETCHED,
     FILES_PINNED,
     SIGNED_UNAIDED,
+    ADOPTED_UNAIDED,
+    FAILED_WRITE,
     REFUSED,
     MISPLACED,
     LOSS_ACCEPTED,
@@ -77,6 +91,9 @@ pub const AROUND_DIRECTORIES: [&str; 16] = [
     LIAR_TRUSTED,
     FILES_OFFERED,
 ];
+
+/// Where an app without a snapshot starts.
+pub const BEGINNING: RestartPlace = RestartPlace::new(0, Sequence(0), UnixMillis(0));
 
 /// The target of a request for a point, before the number of its statements.
 const TARGET: &str = "/point/";
@@ -98,7 +115,7 @@ pub struct Captured {
 /// Names a snapshot.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Offer {
-    pub point: LastPoint,
+    pub point: RestartPlace,
     pub digest: Digest,
 }
 
@@ -108,6 +125,8 @@ pub struct Kept {
     pub content: Captured,
     pub finished: u64,
     pub is_saved: bool,
+    /// Whether its member has recorded that they lack an acknowledged write, which the app has failed.
+    pub has_failed: bool,
 }
 
 /// What a member tells its peers and its administrator.
@@ -157,12 +176,15 @@ pub struct Service {
     /// The rules for points see time pass so many times as fast, so that a run spans some intervals.
     pace: u64,
     fickle_per_mille: u32,
+    /// How many kept copies in a thousand lack a failed write.
+    failed_per_mille: u32,
     /// Whether the app has been corrected, so that no replay differs.
     is_corrected: bool,
     calls: Vec<Call>,
     pauses: Vec<RestartPlace>,
     /// Whether the last one has yet to be aborted.
     is_paused: bool,
+    recoveries: Recoveries,
     /// The statements of each request that was ever made. Nobody can forge one.
     requests: Vec<Vec<Statement>>,
     /// The certified sequences that it has read.
@@ -189,7 +211,7 @@ impl Offer {
         Digest::of(
             &[
                 &self.digest.as_bytes()[..],
-                &self.point.ordinal().to_le_bytes(),
+                &self.point.ordinal.to_le_bytes(),
             ]
             .concat(),
         )
@@ -201,7 +223,8 @@ impl Kept {
     fn judged(&self, service: &Service, member: u8, last: u64) -> KeptCopy {
         let mut copy = KeptCopy::new(member, self.content.digest, self.finished);
         let mut later = service.acknowledged_after(self.finished.min(last));
-        copy.is_complete = later.all(|it| it > last);
+        copy.is_complete = !self.has_failed && later.all(|it| it > last);
+        copy.is_outvoted = self.has_failed;
         (copy.is_saved, copy.is_exact) = (self.is_saved, self.is_saved);
         copy
     }
@@ -226,13 +249,15 @@ impl Service {
             has_quorum_responses: Feature::QuorumResponses.is_in(plan.behavior),
             pace: random.pick(&[60, 120, 400]),
             fickle_per_mille: random.pick(&[50, 200, 600]),
+            failed_per_mille: Random::new(plan.options.seed, "failed").pick(&[0, 0, 100, 500]),
             is_corrected: false,
             calls: Vec::new(),
             pauses: Vec::new(),
             is_paused: false,
+            recoveries: Recoveries::new(plan),
             requests: Vec::new(),
             settled: 0,
-            checks: DirectoryChecks::new(is_crash_safe),
+            checks: DirectoryChecks::new(plan, is_crash_safe),
             events: Vec::new(),
             random,
         }
@@ -264,6 +289,8 @@ impl Service {
                 let time = UnixMillis(self.paced(item.place.time));
                 let sequence = Sequence(execution.sequence.0 + 2 * self.pauses.len() as u64);
                 self.is_paused = false;
+                let before = RestartPlace::new(ordinal - 1, sequence.previous(), time);
+                (self.checks).ordered(before, self.recoveries.before(sequence));
                 let call = Call {
                     batch: (sequence, time, all.clone()),
                     kind: self.kind(ordinal, &item.request),
@@ -279,12 +306,27 @@ impl Service {
     pub fn pause_or_abort(&mut self) {
         self.is_paused = !self.is_paused && !self.calls.is_empty();
         if let Some(call) = self.calls.last().filter(|_| self.is_paused) {
-            let (sequence, time, _) = call.batch;
-            let abort = self.pauses.last().map(|pause| pause.sequence.next());
-            let sequence = sequence.max(abort.unwrap_or_default()).next();
-            let pause = RestartPlace::new(self.last_call(), sequence, time);
+            let (_, time, _) = call.batch;
+            let pause = RestartPlace::new(self.last_call(), self.last_sequence().next(), time);
+            self.checks.paused(pause.ordinal);
             self.pauses.push(pause);
         }
+    }
+
+    /// Recovers the service if there has been a call, which ends any pause. All apps must then be restarted.
+    pub fn recover(&mut self, carried: u64) -> bool {
+        if !self.calls.is_empty() {
+            self.is_paused = false;
+            self.recoveries.add(self.last_sequence(), carried);
+        }
+        !self.calls.is_empty()
+    }
+
+    /// That of the last call, or of the end of the last pause.
+    fn last_sequence(&self) -> Sequence {
+        let call = self.calls.last().map(|call| call.batch.0);
+        let abort = self.pauses.last().map(|pause| pause.sequence.next());
+        call.max(abort).unwrap_or_default()
     }
 
     pub const fn is_paused(&self) -> bool {

@@ -11,7 +11,7 @@ use super::workers::{Until, run_all};
 use super::{Output, Verdict, reproduction};
 use crate::adversary::AttackKind;
 use crate::check::{AROUND_CALL_TIMES, AROUND_EXPIRY};
-use crate::directory::{AROUND_DIRECTORIES, AROUND_PAUSES};
+use crate::directory::{AROUND_DIRECTORIES, AROUND_PAUSES, AROUND_RECOVERIES};
 use crate::fault::Faults;
 use crate::pages::{AROUND_PAGES, PAGES, State};
 use crate::plan::{Options, QUORUM_BEHAVIOR};
@@ -208,6 +208,7 @@ fn print_text(tally: &Tally, first: u64, seconds: f64, busy: f64) {
         .chain(["directory"])
         .chain(AROUND_DIRECTORIES)
         .chain(AROUND_PAUSES)
+        .chain(AROUND_RECOVERIES)
         .chain([PAGES])
         .chain(AROUND_PAGES)
         .chain([ADOPTED])

@@ -104,9 +104,9 @@ fn approve_snapshot(
     let (offer, _) = *liar.unwrap_or(serving).report.snapshots.first()?;
     if liar.is_some() {
         service.events.push(LIAR_TRUSTED);
-        service.checks.trusts_snapshot(offer.point.ordinal());
+        service.checks.trusts_snapshot(offer.point.ordinal);
     }
-    Some(Approval::new(offer.name(), offer.point.ordinal(), false))
+    Some(Approval::new(offer.name(), offer.point.ordinal, false))
 }
 
 /// If only liars vouch for the best copy, it mostly distrusts them, and chooses among the others.

@@ -45,7 +45,7 @@ impl Liar {
         signed.extend(statement.filter(|it| !signed.contains(it)));
         let offered = report.snapshots.first().map(|(offer, _)| *offer);
         let both = self.newest.into_iter().chain(offered);
-        self.newest = both.max_by_key(|it| it.point.ordinal());
+        self.newest = both.max_by_key(|it| it.point.ordinal);
         if report.kept.is_some() {
             self.copy.clone_from(&report.kept);
         }
@@ -66,10 +66,13 @@ impl Liar {
             content: echoed.map_or(&self.forged, |it| &it.content).clone(),
             finished: random.pick(&[last, last, last, last / 2, u64::MAX]),
             is_saved: random.chance(900),
+            has_failed: false,
         };
         let mut said = machine::Report::default();
         (said.app, said.statement) = (Condition::Serving, Some(Statement::Vote(vote)));
-        said.newest = self.newest.map(|it| (it.point.ordinal(), forge(it).name()));
+        said.kept = Some(kept.judged(service, 0, 0));
+        let random = &mut service.random;
+        said.newest = self.newest.map(|it| (it.point.ordinal, forge(it).name()));
         Report {
             said,
             are_files_needed: false,

@@ -11,13 +11,14 @@ use byzantine_recovery::directory::{
     Seat, View,
 };
 use byzantine_recovery::{
-    DirectoryRetention, DirectoryStanding, LastPoint, PointCause, PointFinder, RestartPlace,
+    DirectoryRetention, DirectoryStanding, LastPoint, PointCause, PointFinder, Renewals,
+    RestartPlace,
 };
 
 use super::{
-    CRASH_IN_PAUSE, Captured, DIFFERS, FILES_FETCHED, FILES_OFFERED, FILES_PINNED, Files,
-    Instruction, Kept, Kind, Offer, PAUSE_REPEATED, REFUSED, REPAIRED, RESUMED, Report,
-    SIGNED_UNAIDED, Service, Statement, TRUSTED_SNAPSHOT,
+    BEGINNING, CRASH_IN_PAUSE, Captured, DIFFERS, FAILED_WRITE, FILES_FETCHED, FILES_OFFERED,
+    FILES_PINNED, Files, Instruction, Kept, Kind, Offer, PAUSE_REPEATED, POINT_REUSED, REFUSED,
+    REPAIRED, RESUMED, Report, SIGNED_UNAIDED, Service, Statement, TRUSTED_SNAPSHOT,
 };
 use crate::world::replica_id;
 
@@ -34,7 +35,7 @@ enum App {
 
 #[derive(Debug)]
 struct Snapshot {
-    point: LastPoint,
+    point: RestartPlace,
     content: Captured,
     is_certified: bool,
 }
@@ -57,7 +58,9 @@ pub struct Replica {
     pinned: Vec<(u64, Captured)>,
     app: App,
     finder: PointFinder,
-    last_point: LastPoint,
+    last_point: RestartPlace,
+    /// The recoveries around the app's start there. Its key consists of the last one and that point's call.
+    renewals: Renewals,
     /// The last call that it has passed, whether or not the app runs.
     passed: u64,
     /// The last call that it knows to have committed, and the last one in its ledger.
@@ -86,7 +89,8 @@ impl Replica {
             pinned: Vec::new(),
             app: App::Runs(Files::default()),
             finder: PointFinder::new(service.schedule),
-            last_point: LastPoint::default(),
+            last_point: BEGINNING,
+            renewals: Renewals::default(),
             passed: 0,
             known: 0,
             certified: 0,
@@ -123,22 +127,26 @@ impl Replica {
         self.keep_files(service, is_saved);
         let newest = self.snapshots.first();
         if let App::Paused(pause) = self.app {
-            let start = newest.map_or(0, |snapshot| snapshot.point.ordinal());
+            let start = newest.map_or(0, |snapshot| snapshot.point.ordinal);
             service.checks.resumes(pause, start);
             let is_early = service.is_paused_at(pause);
             (service.events).push(if is_early { CRASH_IN_PAUSE } else { RESUMED });
         }
         let files = newest.map(|it| Rc::clone(&it.content.files));
         let files = files.unwrap_or_default();
-        self.last_point = newest.map_or_else(LastPoint::default, |it| it.point);
-        self.passed = self.last_point.ordinal();
+        self.count_from(service, newest.map_or(BEGINNING, |it| it.point));
+        self.passed = self.last_point.ordinal;
         self.app = App::Runs(Files::clone(&files));
         service.checks.uses(self.passed, files);
         self.member.observe(Event::Resumed);
         self.member.observe(Event::Started(self.passed));
-        self.finder = PointFinder::new(service.schedule);
-        self.finder.count_from(self.last_point);
         self.replayed = self.kept.as_ref().map_or(0, |it| it.finished);
+    }
+
+    fn count_from(&mut self, service: &Service, point: RestartPlace) {
+        self.last_point = point;
+        (self.finder).count_from(LastPoint::new(point.ordinal, point.time.0));
+        self.renewals = Renewals::around(service.recoveries.chain(), point.sequence);
     }
 
     /// The process ends. The next one begins with a ledger that has so many calls.
@@ -152,7 +160,10 @@ impl Replica {
     pub fn obey(&mut self, service: &mut Service, instruction: Instruction) {
         match instruction {
             Instruction::Demand(call) => self.demanded = Some(call),
-            Instruction::Approve(approval) => self.approval = Some(approval),
+            Instruction::Approve(approval) => {
+                service.checks.approves(approval.digest);
+                self.approval = Some(approval);
+            }
             Instruction::RequestFiles => self.is_asked_for_files = true,
             Instruction::Rebuild => self.restart(service, true),
         }
@@ -170,9 +181,16 @@ impl Replica {
         self.pinned.retain(|(after, _)| *after >= decided);
         self.do_duties(service);
         let view = self.view(service);
-        match self.member.endorsement(&view) {
-            Some(Err(Obstacle::Lacks(_))) => service.events.push(REFUSED),
-            Some(Ok(_)) if self.approval.is_none() => service.events.push(SIGNED_UNAIDED),
+        match (self.member.endorsement(&view), &self.staged) {
+            (Some(Err(Obstacle::Lacks(_))), _) => service.events.push(REFUSED),
+            (Some(Ok(_)), Some(copy)) if self.approval.is_none() => {
+                let due = service
+                    .acknowledged_after(0)
+                    .take_while(|it| *it <= certified)
+                    .collect::<Vec<_>>();
+                service.checks.signs_unaided(self.number, copy, &due);
+                service.events.push(SIGNED_UNAIDED);
+            }
             _ => {}
         }
         let (said, offer) = (self.member.report(&view), |it: &Snapshot| {
@@ -219,10 +237,10 @@ impl Replica {
         let judged = |it: &Kept| it.judged(service, self.number, self.certified);
         view.kept = self.kept.as_ref().map(judged);
         let newest = self.snapshots.first();
-        view.offered = newest.map(|it| (it.point.ordinal(), it.offer().name()));
+        view.offered = newest.map(|it| (it.point.ordinal, it.offer().name()));
         view.skips.restarted = view.offered.map_or(0, |it| it.0);
         let certified = self.snapshots.iter().find(|it| it.is_certified);
-        view.certified = certified.map(|it| it.point.ordinal());
+        view.certified = certified.map(|it| it.point.ordinal);
         view.staged = self.staged.as_ref().map(|it| it.digest);
         (view.demanded, view.approval) = (self.demanded, self.approval);
         view.is_asked_for_files = self.is_asked_for_files;
@@ -237,7 +255,7 @@ impl Replica {
     }
 
     /// Ends the app, and goes on until the member allows its files to be replaced.
-    fn keep_files(&mut self, service: &Service, is_saved: bool) {
+    fn keep_files(&mut self, service: &mut Service, is_saved: bool) {
         let served = match &self.app {
             App::Runs(files) if std::mem::take(&mut self.has_served) => Some(files.clone()),
             _ => None,
@@ -251,18 +269,30 @@ impl Replica {
                 CopyStep::Replace(_) => return,
                 CopyStep::Verify => Event::Verified(view.offered.map(|it| it.0)),
                 _ => {
-                    let mut files = served.clone().expect("only served files are kept");
-                    files.writes.pop_if(|_| !is_saved);
-                    self.kept = Some(Kept {
-                        content: files.capture(),
-                        finished: self.passed,
-                        is_saved,
-                    });
+                    let files = served.clone().expect("only served files are kept");
+                    self.copy(service, files, is_saved);
                     Event::Copied(true)
                 }
             };
             self.member.observe(event);
         }
+    }
+
+    /// Only here does it turn out that the app has failed its last write, so no snapshot lacks one.
+    fn copy(&mut self, service: &mut Service, mut files: Files, is_saved: bool) {
+        let last = files.writes.last().map(|it| service.call(*it));
+        let has_failed = last.is_some_and(|it| it.is_acknowledged == Some(true))
+            && service.random.chance(service.failed_per_mille);
+        service.events.extend(has_failed.then_some(FAILED_WRITE));
+        files.writes.pop_if(|_| has_failed || !is_saved);
+        let content = files.capture();
+        service.checks.keeps(self.number, content.digest);
+        self.kept = Some(Kept {
+            content,
+            finished: self.passed,
+            is_saved,
+            has_failed,
+        });
     }
 
     fn do_duties(&mut self, service: &mut Service) {
@@ -315,6 +345,7 @@ impl Replica {
             service.show_pauses(&mut self.finder, self.passed);
             let next = Some(self.passed + 1).filter(|it| *it <= self.known);
             if let Some(next) = next {
+                self.finder.renew_after(self.renewals.next);
                 service.show(&mut self.finder, next);
             }
             let point = self.finder.point();
@@ -363,9 +394,11 @@ impl Replica {
     }
 
     fn execute(&mut self, service: &mut Service, ordinal: u64) -> bool {
-        let (App::Runs(files), call) = (&mut self.app, service.call(ordinal)) else {
+        let App::Runs(files) = &mut self.app else {
             return false;
         };
+        (service.checks).executes(ordinal, self.last_point.ordinal, self.renewals.last);
+        let call = service.call(ordinal);
         let Kind::Write { is_fickle } = call.kind else {
             return true;
         };
@@ -380,23 +413,39 @@ impl Replica {
         true
     }
 
-    fn pass_point(&mut self, service: &mut Service, (place, cause): (RestartPlace, PointCause)) {
-        let point = LastPoint::new(place.ordinal, place.time.0);
-        let event = service.checks.found(self.last_point, place, cause);
-        service.events.extend(event);
-        self.last_point = point;
-        self.finder.count_from(point);
+    fn pass_point(&mut self, service: &mut Service, (point, cause): (RestartPlace, PointCause)) {
+        if cause == PointCause::Recovery {
+            service.checks.renews(point);
+            if point.ordinal == self.last_point.ordinal {
+                return self.start_anew(service, point.sequence);
+            }
+        }
+        let events = service.checks.found(self.last_point, point, cause);
+        service.events.extend(events);
+        self.count_from(service, point);
         if let PointCause::Adoption(digest) = cause {
             self.adopt(service, Offer { point, digest });
         } else if let App::Runs(files) = &self.app {
             self.store(service, point, files.clone().capture(), false);
-            if service.is_paused_at(place) {
+            if service.is_paused_at(point) {
                 self.keep_files(service, true);
-                self.app = App::Paused(place);
-            } else if cause == PointCause::Pause && place.ordinal < self.replayed {
+                self.app = App::Paused(point);
+            } else if cause == PointCause::Pause && point.ordinal < self.replayed {
                 service.events.push(PAUSE_REPEATED);
             }
         }
+    }
+
+    /// Rule 107: the app starts from the last point again, with the key for the calls after a sequence.
+    fn start_anew(&mut self, service: &mut Service, passed: Sequence) {
+        if matches!(self.app, App::Runs(_)) {
+            let replayed = self.replayed;
+            self.restore(service, true);
+            self.replayed = self.replayed.max(replayed);
+            service.events.push(POINT_REUSED);
+        }
+        self.finder.start_over();
+        self.renewals = Renewals::around(service.recoveries.chain(), passed);
     }
 
     fn adopt(&mut self, service: &mut Service, adopted: Offer) {
@@ -419,13 +468,13 @@ impl Replica {
     fn store(
         &mut self,
         service: &mut Service,
-        point: LastPoint,
+        point: RestartPlace,
         content: Captured,
         is_certified: bool,
     ) {
         service
             .checks
-            .uses(point.ordinal(), Rc::clone(&content.files));
+            .uses(point.ordinal, Rc::clone(&content.files));
         self.snapshots.retain(|it| it.point != point);
         self.snapshots.push(Snapshot {
             point,
@@ -433,10 +482,10 @@ impl Replica {
             is_certified,
         });
         self.snapshots
-            .sort_by_key(|it| std::cmp::Reverse(it.point.ordinal()));
+            .sort_by_key(|it| std::cmp::Reverse(it.point.ordinal));
         let mut retention = DirectoryRetention::default();
         self.snapshots
-            .retain(|it| retention.keeps(it.point.ordinal(), it.standing(), false));
+            .retain(|it| retention.keeps(it.point.ordinal, it.standing(), false));
     }
 
     fn certify(&mut self, service: &Service) {
@@ -458,16 +507,16 @@ impl Replica {
                     self.store(service, adopted.point, content, true);
                     return self.restart(service, true);
                 }
-                None => adopted.point.ordinal(),
+                None => adopted.point.ordinal,
             },
         };
         let is_agreed = |it: Offer| count(&self.heard, it).0 >= service.weak_quorum;
         let offers = self.heard.values().flat_map(|it| &it.snapshots);
         let best = offers
             .map(|(offer, _)| *offer)
-            .filter(|it| it.point.ordinal() >= needed)
+            .filter(|it| it.point.ordinal >= needed)
             .filter(|it| is_agreed(*it) || self.member.approved() == Some(it.name()))
-            .max_by_key(|it| it.point.ordinal());
+            .max_by_key(|it| it.point.ordinal);
         if let Some(best) = best
             && let Some(content) = self.fetch(best.digest)
         {

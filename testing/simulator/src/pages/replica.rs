@@ -9,13 +9,14 @@ use std::rc::Rc;
 use byzantine_consensus::{Execution, Judgement, Outcome, ResultVote, Sequence};
 use byzantine_recovery::differences::{Claim, Differences, Event, Holdings};
 use byzantine_recovery::directory::{self as machine, Member};
-use byzantine_recovery::{LastPoint, PointFinder};
+use byzantine_recovery::{PointFinder, RestartPlace};
 use files::Snapshot;
 
 use super::comparison::Comparison;
 use super::{
     Data, GIVEN_UP, MUTED, OPPOSED, Report, Response, Service, Shown, State, TOLERATED, TURN,
 };
+use crate::directory::BEGINNING;
 use crate::ledger::Ledger;
 use crate::world::replica_id;
 
@@ -52,7 +53,7 @@ pub struct Replica {
     /// The newest first.
     snapshots: Vec<Snapshot>,
     finder: PointFinder,
-    last_point: LastPoint,
+    last_point: RestartPlace,
     /// The last call that it has passed, whether or not the app runs.
     passed: u64,
     /// The last call of its finished batches, and the last one in its ledger.
@@ -87,7 +88,7 @@ impl Replica {
             kept_until: 0,
             snapshots: Vec::new(),
             finder: PointFinder::new(service.order.schedule),
-            last_point: LastPoint::default(),
+            last_point: BEGINNING,
             passed: 0,
             due: 0,
             certified: 0,

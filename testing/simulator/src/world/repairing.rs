@@ -7,7 +7,9 @@ use byzantine_consensus::{Event, Execution, Judgement, Outcome};
 
 use super::World;
 use crate::check::Violation;
-use crate::directory::{Administrator, Liar, Replica, Report, Service, Standing, Statement};
+use crate::directory::{
+    Administrator, FAULTY_MEMBER, Liar, Replica, Report, Service, Standing, Statement,
+};
 use crate::fault::Fault;
 use crate::node::{Node, wall_clock};
 use crate::plan::{MILLISECOND, Plan};
@@ -19,6 +21,20 @@ const MOST_RESTARTS: usize = 3;
 /// How often the service is paused in a run at most, and how many runs in a thousand have pauses.
 const MOST_PAUSES: usize = 4;
 const PAUSED_PER_MILLE: u32 = 500;
+
+/// The same for recoveries, and how many batches one carries at most.
+const MOST_RECOVERIES: usize = 3;
+const RECOVERED_PER_MILLE: u32 = 500;
+const MOST_CARRIED: u64 = 2;
+
+/// A record has room for the cosignatures of so many members.
+const MOST_SIGNERS: usize = 15;
+
+/// How many restarts in a thousand kill the apps before they have saved their last write.
+const KILLED_PER_MILLE: u32 = 250;
+
+/// In how many runs of a thousand the administrator does nothing until the chaos has ended.
+const UNATTENDED_PER_MILLE: u32 = 400;
 
 /// How long a member waits for its request for a point before it makes another.
 const RETRY: u64 = 600 * MILLISECOND;
@@ -33,10 +49,12 @@ pub(super) struct Repairing {
     submits_at: Vec<u64>,
     liar: Liar,
     administrator: Administrator,
+    is_unattended: bool,
     restarts_left: usize,
     pauses_left: usize,
     /// A stream of its own, so that a run without pauses does not depend on them.
     pause_random: Random,
+    recoveries_left: usize,
 }
 
 impl Repairing {
@@ -46,7 +64,10 @@ impl Repairing {
             let mut pause_random = Random::new(plan.options.seed, "pauses");
             let has_pauses =
                 Feature::PausePoints.is_in(plan.behavior) && pause_random.chance(PAUSED_PER_MILLE);
+            let is_recovered =
+                members <= MOST_SIGNERS && service.random.chance(RECOVERED_PER_MILLE);
             Box::new(Self {
+                recoveries_left: if is_recovered { MOST_RECOVERIES } else { 0 },
                 pauses_left: if has_pauses { MOST_PAUSES } else { 0 },
                 pause_random,
                 replicas: (0..members)
@@ -55,6 +76,7 @@ impl Repairing {
                 submits_at: vec![0; members],
                 liar: Liar::new(plan.liars.len()),
                 administrator: Administrator::new(&mut service),
+                is_unattended: service.random.chance(UNATTENDED_PER_MILLE),
                 restarts_left: MOST_RESTARTS,
                 service,
             })
@@ -98,13 +120,17 @@ impl World {
         };
         state.service.note_log(self.log.borrow().sequences());
         self.pause_or_abort(&mut state);
+        self.recover(&mut state);
         self.restart_apps(&mut state);
         let members = 0..state.replicas.len();
         let all = members
             .filter_map(|slot| self.standing(&mut state, slot))
             .collect::<Vec<_>>();
         self.gossip(&mut state, &all);
-        if let Some(instruction) = (state.administrator).look(&mut state.service, &all, self.now) {
+        if (!state.is_unattended || self.healed_at.is_some())
+            && let Some(instruction) =
+                (state.administrator).look(&mut state.service, &all, self.now)
+        {
             self.trace.line(self.now, || format!("-- {instruction:?}"));
             for it in all.iter().filter(|it| !it.is_liar) {
                 if state.service.random.chance(REACHED_PER_MILLE) {
@@ -130,6 +156,9 @@ impl World {
             return Ok(());
         };
         self.trace.count(Fault::Directory.name());
+        if !self.plan.liars.is_empty() {
+            self.trace.count(FAULTY_MEMBER);
+        }
         let Repairing {
             service, replicas, ..
         } = &mut *state;
@@ -172,6 +201,22 @@ impl World {
         }
     }
 
+    /// Rule 107: now and then during the chaos the service is recovered.
+    fn recover(&self, state: &mut Repairing) {
+        let random = &mut state.service.random;
+        if self.healed_at.is_some() || state.recoveries_left == 0 || !random.chance(100) {
+            return;
+        }
+        let carried = random.below(MOST_CARRIED + 1);
+        if state.service.recover(carried) {
+            state.recoveries_left -= 1;
+            (self.trace).line(self.now, || format!("-- recovered, carrying {carried}"));
+            for slot in (0..state.replicas.len()).filter(|it| self.has_files(*it)) {
+                state.replicas[slot].restart(&mut state.service, true);
+            }
+        }
+    }
+
     /// Now and then during the chaos, one app, f+1, all but one, or all are restarted.
     fn restart_apps(&self, state: &mut Repairing) {
         let (members, random) = (state.replicas.len(), &mut state.service.random);
@@ -180,10 +225,11 @@ impl World {
         }
         state.restarts_left -= 1;
         let count = random.pick(&[1, 1, self.plan.faulty + 1, members - 1, members, members]);
+        let is_saved = !random.chance(KILLED_PER_MILLE);
         for slot in random.distinct(count, members) {
             if self.has_files(slot) {
                 (self.trace).line(self.now, || format!("-- the app of r{slot} is restarted"));
-                state.replicas[slot].restart(&mut state.service, true);
+                state.replicas[slot].restart(&mut state.service, is_saved);
             }
         }
     }

@@ -7,7 +7,7 @@ use std::path::Path;
 use byzantine_behavior::LATEST;
 use byzantine_simulator::AttackKind;
 use byzantine_simulator::check::AROUND_EXPIRY;
-use byzantine_simulator::directory::{AROUND_DIRECTORIES, AROUND_PAUSES};
+use byzantine_simulator::directory::{AROUND_DIRECTORIES, AROUND_PAUSES, AROUND_RECOVERIES};
 use byzantine_simulator::fault::Faults;
 use byzantine_simulator::pages::{
     CERTIFIED_FILES, MUTED, OPPOSED, State, TURN, UNMUTED, VOUCHED_FILES,
@@ -108,7 +108,7 @@ fn replicas_find_the_same_restart_points_under_a_primary_that_places_them() {
 fn liars_gain_no_restarts_and_no_false_files_on_any_path_of_a_repair() {
     let mut seen = BTreeSet::new();
     // Some paths occur in one run of a hundred. These seeds reach each.
-    for seed in [27, 51, 60, 62, 97, 126, 192, 235, 242, 246, 252, 776] {
+    for seed in [8, 13, 46, 86, 87, 92, 191] {
         let options = Options {
             attack: Some(AttackKind::FalseFiles),
             requests: 12,
@@ -124,8 +124,8 @@ fn liars_gain_no_restarts_and_no_false_files_on_any_path_of_a_repair() {
 }
 
 #[test]
-fn an_aborted_pause_loses_no_write_beside_a_liar() {
-    let mut unseen = AROUND_PAUSES.to_vec();
+fn aborted_pauses_and_recoveries_lose_no_write_and_repeat_no_key_beside_a_liar() {
+    let mut unseen = [&AROUND_PAUSES[..], &AROUND_RECOVERIES].concat();
     for seed in 0..40 {
         let options = Options {
             attack: Some(AttackKind::FalseFiles),

@@ -8,6 +8,7 @@ use byzantine_recovery::{
 };
 
 use super::{App, Replica};
+use crate::directory::BEGINNING;
 use crate::pages::{CERTIFIED_FILES, Data, Service, UNMUTED, VOUCHED_FILES};
 use crate::world::replica_id;
 
@@ -73,10 +74,10 @@ impl Replica {
         let newest = self.snapshots.first();
         let start = newest.map(|it| (it.holding.place, it.holding.digest, it.holding.is_vouched));
         self.data = newest.map_or_default(|it| it.data.clone());
-        self.last_point = start.map_or_else(LastPoint::default, |it| last_point(it.0));
-        (self.passed, self.app) = (self.last_point.ordinal(), App::Runs);
+        self.last_point = start.map_or(BEGINNING, |it| it.0);
+        (self.passed, self.app) = (self.last_point.ordinal, App::Runs);
         self.finder = PointFinder::new(service.order.schedule);
-        self.finder.count_from(self.last_point);
+        self.finder.count_from(last_point(self.last_point));
         self.differences.observe(Event::Rebuilt(start));
     }
 
@@ -90,8 +91,8 @@ impl Replica {
             return false;
         };
         service.order.checks.found(self.last_point, place, cause);
-        self.last_point = last_point(place);
-        self.finder.count_from(self.last_point);
+        self.last_point = place;
+        self.finder.count_from(last_point(place));
         if self.app == App::Runs {
             let digest = self.data.digest(place.ordinal);
             service.contents.insert(digest, self.data.clone());
