@@ -8,7 +8,7 @@
 //! sometimes stops the service before that command. Without advice it waits, and once in a run
 //! moves the clocks past the time between two repairs. Except for the client of the pages that
 //! differ, it sends no requests meanwhile, because they would lead to a restart point that hides a
-//! missing repair.
+//! missing repair. A seed with that client therefore also runs without it.
 //!
 //! The seed fails if the service has not recovered within `--patience` of the last of at most four
 //! commands, or if a write is missing that a certified response has listed. With `--keep`, the file
@@ -153,8 +153,7 @@ impl World {
         match Advice::of(&self.byz_status().await?) {
             Some(Advice::FromFiles(words)) => self.continue_from_files(&words).await,
             Some(Advice::Void(words)) => {
-                self.voidable.set(None);
-                self.clients.void(write);
+                self.give_up(write);
                 self.advised(&words, &["--yes"]).await.map(drop)
             }
             _ => Ok(()),
@@ -171,11 +170,17 @@ impl World {
         }
         let mut ran = self.confirm_recovery(words).await?;
         if ran.errors.contains(RECONNECT) {
-            // Half of the administrators cannot, and take the other way if they are told its cost.
-            let other = Advice::otherwise(&ran.errors).filter(|_| ran.errors.contains(LOST));
-            let Some(words) = other.filter(|_| self.random.bool()) else {
-                return self.reconnect().await;
-            };
+            let silent = self.muted();
+            let silent = silent.ok_or("a connection is blamed, and none is cut")?;
+            let words = Advice::otherwise(&ran.errors);
+            let words = words.ok_or("byz recover offers no way without the mute replica")?;
+            // If it alone has a write, half of the administrators who are told so give that up.
+            if self.needs_muted() {
+                if !(ran.errors.contains(LOST) && self.random.bool()) {
+                    return self.reconnect(silent).await;
+                }
+                self.leave_out_muted();
+            }
             ran = self.confirm_recovery(&words).await?;
         }
         if ran.code == Some(0) {
@@ -188,12 +193,8 @@ impl World {
     }
 
     /// `byz status` then advises the command again.
-    async fn reconnect(&mut self) -> Checked {
-        let silent = self
-            .muted()
-            .ok_or("a connection is blamed, and none is cut")?;
+    async fn reconnect(&mut self, silent: u8) -> Checked {
         println!("as advised: replica {silent} is heard again");
-        self.count_as_holder(silent);
         self.end_silence();
         self.restart(&[]).await
     }
@@ -204,9 +205,6 @@ impl World {
         let asks = |text: &String| text.contains(ACCEPT_LOSS);
         if ran.code == Some(0) || !(asks(&ran.output) || asks(&ran.errors)) {
             return Ok(ran);
-        }
-        if let Some(silent) = self.muted().filter(|_| !ran.output.contains(LOST)) {
-            self.count_as_holder(silent);
         }
         self.accept_loss();
         let mut ran = self.advised(words, &["--yes", ACCEPT_LOSS]).await?;

@@ -239,7 +239,7 @@ impl App {
         let is_reader = env::var_os("BYZANTINE_READER").is_some();
         if !is_reader {
             script.show(replica, &data.writes)?;
-            script.show_saved(replica, &data.writes)?;
+            script.show_start(replica, &data.writes)?;
         }
         Ok(Self {
             options,
@@ -466,9 +466,6 @@ impl App {
         if matches!(self.options.state, State::Directory | State::Durable) {
             let saved = self.data.save(&self.options.data);
             saved.expect("the app's directory is writable");
-        }
-        // Only impolite runs ask.
-        if !self.options.habits.is_empty() {
             let shown = self.script.show_saved(self.replica, &self.data.writes);
             shown.expect("the script's directory is writable");
         }

@@ -263,7 +263,21 @@ impl Clients {
             State::None => history.check_stateless()?,
             _ => history.check_linearizable()?,
         }
-        self.complaint.borrow().clone().map_or(Ok(()), Err)
+        self.complaint().map_or(Ok(()), Err)
+    }
+
+    pub(crate) fn complaint(&self) -> Option<String> {
+        self.complaint.borrow().clone()
+    }
+
+    /// Names the lost writes, if [`Self::check`] fails for that reason.
+    pub(crate) fn loss(&self) -> Option<String> {
+        let lost = self.history.borrow().lost();
+        let (request, writes) = lost.filter(|_| self.setup.state != State::None)?;
+        Some(format!(
+            "LOST WRITE: certified responses have listed {writes:?}, which the later response to \
+             request {request} lacks"
+        ))
     }
 
     /// Up to `count` concurrent requests of all kinds. A client stops at an unknown outcome.

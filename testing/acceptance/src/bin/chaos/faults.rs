@@ -219,6 +219,11 @@ impl Fault {
         self.targets.len() == 1 || (self.kind.survives)(setup, self.targets.len())
     }
 
+    /// Fails the run at its end, so that it can still find a lost write.
+    fn blame(&self, world: &mut World, violation: &str) {
+        world.violations.push(format!("in {self}: {violation}"));
+    }
+
     fn random(&self) -> fastrand::Rng {
         fastrand::Rng::with_seed(self.seed)
     }

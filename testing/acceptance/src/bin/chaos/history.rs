@@ -129,6 +129,19 @@ impl History {
         self.check_real_time(order.into_iter().map(|(_, _, id)| id))
     }
 
+    /// The last request with a list, and the writes that it lacks although a response had listed
+    /// them before it began.
+    pub(crate) fn lost(&self) -> Option<(Id, BTreeSet<Id>)> {
+        let lists = self.lists();
+        let began = |id: &Id| self.operations[id].began;
+        let (newest, kept) = lists.iter().max_by_key(|(id, _)| began(id))?;
+        let is_earlier = |id: &Id| self.operations[id].ended < began(newest);
+        let earlier = lists.iter().filter(|(id, _)| is_earlier(id));
+        let seen = earlier.flat_map(|(_, list)| list).copied();
+        let lost: BTreeSet<Id> = seen.filter(|it| !kept.contains(it)).collect();
+        (!lost.is_empty()).then_some((*newest, lost))
+    }
+
     fn lists(&self) -> Vec<(Id, Vec<Id>)> {
         let counts = |id: &Id| !self.voided.contains(id);
         let operations = self.operations.iter().filter(|(id, _)| counts(id));
@@ -240,6 +253,15 @@ mod tests {
             history.void(voided);
             assert_eq!(history.check_linearizable().is_ok(), passes);
         }
+    }
+
+    #[test]
+    fn lost_writes_are_named_unless_they_are_concurrent_or_void() {
+        let mut lossy = history("w1 1=1 w2 2=? r3 3=1,2 w4 4=1,2,4 w5 5=1,5");
+        assert_eq!(lossy.lost(), Some((5, [2, 4].into())));
+        lossy.void(2);
+        assert_eq!(lossy.lost(), Some((5, [4].into())));
+        assert_eq!(history("w1 r2 1=1 2=").lost(), None);
     }
 
     #[test]

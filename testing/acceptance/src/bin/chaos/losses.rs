@@ -2,14 +2,18 @@
 //!
 //! What a replica held is taken from its app's own evidence, and never from a status or a plan.
 //! The app records outside its files which writes it has in memory, and which it has saved. The
-//! test reads that when it injects a fault. It excuses a
-//! write only if no correct replica has ever saved it, and no app that was left running has it.
-//! These do not count:
+//! test reads that when it injects a fault, and again before it accepts a loss. It excuses a write
+//! only if no correct replica has ever saved it, and no app that was left running has it. These do
+//! not count:
 //!
 //! - The memory of an app that the test has killed, or whose sidecar or `byz run` it has killed.
-//!   After Ctrl-C, the memory of every app counts.
+//!   What that process still saves does count. After Ctrl-C, the memory of every app counts.
+//! - What a replay after the fault has saved.
 //! - The files of a replica that has lost its disk.
-//! - The files and the memory of a silent replica.
+//! - The files and the memory of a replica whose sidecar stands still.
+//!
+//! A mute replica counts, since `byz` can ask it. What only it has may go only if `byz recover` has
+//! offered to keep that, and has said that writes are lost without it.
 //!
 //! Even such a write may go only after advice that admits a loss: `--accept-loss`, `byz void` or
 //! `--replay report`. The exception is the write that no replay repeats in `lost-disks`, because a
@@ -35,6 +39,12 @@ pub(crate) struct Losses {
     unheld: Vec<Id>,
     /// The correct replicas whose apps the fault left running.
     spared: Vec<u8>,
+    /// The replicas that speak, and how many processes their apps had had at the fault.
+    starts: Vec<(u8, usize)>,
+    /// Writes that a mute replica has had since the fault, on its disk or in its running app.
+    muted: BTreeSet<Id>,
+    /// Whether the administrator has given those up.
+    is_muted_left_out: bool,
     /// Whether a `byz recover` has needed `--accept-loss`.
     is_accepted: bool,
     /// Whether its plan called the loss certain.
@@ -61,10 +71,20 @@ impl World {
         }
         let mut unheld = self.clients.writes();
         unheld.retain(|it| !held.contains(it));
-        println!("writes: {}; none has {unheld:?}", counts.join(", "));
+        let muted = self.muted_writes();
+        if let Some(replica) = self.muted() {
+            counts.push(format!("mute replica {replica} has {}", muted.len()));
+        }
+        println!(
+            "writes: {}; none that speaks has {unheld:?}",
+            counts.join(", ")
+        );
+        let starts = self.present().into_iter();
         Losses {
             unheld,
             spared,
+            starts: starts.map(|it| (it, self.script.starts(it))).collect(),
+            muted,
             ..Losses::default()
         }
     }
@@ -76,23 +96,63 @@ impl World {
         }
     }
 
-    /// What a mute replica has saved may be lost only while it stays so, by a plan that says [`LOST`].
-    pub(crate) fn count_as_holder(&mut self, replica: u8) {
-        let saved = self.script.saved(replica);
-        for id in self.losses.unheld.extract_if(.., |it| saved.contains(it)) {
+    /// The same for a write that kills replays, before `byz void`.
+    pub(crate) fn give_up(&self, id: Id) {
+        self.voidable.set(None);
+        let has_saved = |it: &u8| self.script.saved(*it).contains(&id);
+        if !self.present().iter().any(has_saved) {
+            self.clients.void(id);
+        }
+    }
+
+    fn muted_writes(&self) -> BTreeSet<Id> {
+        let of = |it| {
+            self.script
+                .saved(it)
+                .into_iter()
+                .chain(self.script.shown(it))
+        };
+        self.muted().into_iter().flat_map(of).collect()
+    }
+
+    /// Reads the evidence again. Apps that were spared have gone on to execute the writes that were
+    /// under way, and one whose sidecar was killed saves only after the fault.
+    fn update_holders(&mut self) {
+        let muted = self.muted_writes();
+        let (script, losses) = (&self.script, &mut self.losses);
+        losses.muted.extend(muted);
+        let shown = losses.spared.iter().flat_map(|it| script.shown(*it));
+        let saved = losses.starts.iter();
+        let saved = saved.flat_map(|(replica, starts)| script.saved_by(*replica, *starts));
+        let held: BTreeSet<Id> = shown.chain(saved).collect();
+        for id in losses.unheld.extract_if(.., |it| held.contains(it)) {
             self.clients.reinstate(id);
         }
     }
 
+    /// Whether a mute replica has a write that a client has seen, and that no other replica has.
+    pub(crate) fn needs_muted(&mut self) -> bool {
+        self.update_holders();
+        let is_needed = |id: &Id| self.losses.muted.contains(id) && self.clients.has_seen(*id);
+        self.losses.unheld.iter().any(is_needed)
+    }
+
+    /// The administrator could keep the writes of a mute replica, and goes on without them.
+    pub(crate) fn leave_out_muted(&mut self) {
+        println!("the administrator declines to reconnect, and gives up the mute replica's writes");
+        self.losses.is_muted_left_out = true;
+    }
+
     /// Advice that admits a loss may lose the writes that no replica held.
     pub(crate) fn accept_loss(&mut self) {
-        // These apps have gone on to execute the writes that were under way.
-        for replica in &self.losses.spared {
-            let shown = self.script.shown(*replica);
-            self.losses.unheld.retain(|it| !shown.contains(it));
-        }
-        for id in &self.losses.unheld {
-            self.clients.void(*id);
+        self.update_holders();
+        let losses = &self.losses;
+        for id in &losses.unheld {
+            if losses.is_muted_left_out || !losses.muted.contains(id) {
+                self.clients.void(*id);
+            } else {
+                self.clients.reinstate(*id);
+            }
         }
     }
 

@@ -142,6 +142,8 @@ impl Options {
         kinds.into_iter().filter(|it| it.0).map(|it| it.1)
     }
 
+    /// A seed with pages that differ also runs without them, since the restart points that they
+    /// cause spare replays, and can hide a missing repair.
     fn schedules(&self) -> Vec<Schedule> {
         let mut seeds = self.seed.clone();
         if seeds.is_empty() {
@@ -161,6 +163,32 @@ impl Options {
             Schedule::of
         };
         let of = |seed| draw(seed).without(&self.without);
-        seeds.into_iter().map(of).collect()
+        let runs = |seed| {
+            let first = of(seed);
+            let is_repeated = first.setup.has_differing_pages() && !self.operations;
+            let second = || of(seed).without(&[pages::DIFFERING_PAGES.to_owned()]);
+            std::iter::once(first).chain(is_repeated.then(second))
+        };
+        seeds.into_iter().flat_map(runs).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_impolite_seed_has_one_run_without_pages_that_differ() {
+        let schedules = |more: &[&str]| {
+            let words = [&["chaos", "--impolite", "--seeds", "30"], more].concat();
+            Arguments::parse_from(words).options.schedules()
+        };
+        let (with, without): (Vec<_>, Vec<_>) =
+            (schedules(&[]).into_iter()).partition(|it| it.setup.has_differing_pages());
+        let text = |all: &[Schedule]| all.iter().map(Schedule::to_string).collect::<Vec<_>>();
+        assert!(!with.is_empty());
+        assert_eq!(without.len(), 30);
+        let only = schedules(&["--without", pages::DIFFERING_PAGES]);
+        assert_eq!(text(&without), text(&only));
     }
 }

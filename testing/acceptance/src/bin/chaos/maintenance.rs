@@ -100,8 +100,7 @@ impl World {
         let Some(call) = named.iter().find(has_quorum) else {
             return Ok(());
         };
-        self.voidable.set(None);
-        self.clients.void(id);
+        self.give_up(id);
         let mut command = tokio::process::Command::new(program("byz"));
         command
             .args(["void", call, "--yes", "--data"])

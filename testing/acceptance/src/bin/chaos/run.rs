@@ -15,6 +15,9 @@
 //! | Recovery | Within `--patience` (120 s, after the five minutes that a hung write gets), a write succeeds, and all replicas are ready and hold the list in its response |
 //! | Stopping | Only more than f bit flips, or apps that disagree on more than f replicas, may prevent recovery. A status must then give a reason. |
 //!
+//! A run goes on after a violation that leaves the service usable, such as a refused operation. It
+//! then fails with all of them, and names lost writes first.
+//!
 //! The test restarts `byz run` if that gives up, and runs the `byz void` command that a status
 //! names. A preloaded library, which needs a C compiler, shifts clocks, cuts links and records
 //! unsynced writes. Creations, renames, deletions and the app's files always survive a power loss.
@@ -23,6 +26,7 @@
 use std::path::Path;
 use std::time::Duration;
 
+use crate::exercised::Event;
 use crate::schedule::{REPLICAS, Schedule};
 use crate::setup::Feature;
 use crate::world::{World, harness};
@@ -40,10 +44,28 @@ pub(crate) fn run(schedule: &Schedule, directory: &Path, options: &Options) -> C
         let mut world = World::start(schedule, directory, patience).await;
         let ended = play(&mut world, schedule).await;
         let ended = ended.and_then(|ending| check_exercised(&world, schedule).map(|()| ending));
+        let ended = verdict(&world, ended);
         let summary = world.clients.summary();
         world.abandon();
         ended.map(|ending| println!("{summary}{ending}"))
     })
+}
+
+/// Fails with every violation on a line of its own, and a lost write first.
+fn verdict(world: &World, ended: Checked<String>) -> Checked<String> {
+    let mut all: Vec<String> = world.clients.loss().into_iter().collect();
+    all.extend(ended.clone().err());
+    let others = world.violations.iter().cloned();
+    for other in others.chain(world.clients.complaint()) {
+        if !all.iter().any(|it| it.ends_with(&other)) {
+            all.push(other);
+        }
+    }
+    if all.is_empty() {
+        ended
+    } else {
+        Err(all.join("\n"))
+    }
 }
 
 fn check_exercised(world: &World, schedule: &Schedule) -> Checked {
@@ -71,7 +93,10 @@ async fn play(world: &mut World, schedule: &Schedule) -> Checked<String> {
             world.clients.traffic(9).await;
         }
         let injected = (fault.kind.inject)(world, fault).await;
-        world.clients.check().and(injected).map_err(during(fault))?;
+        let checked = world.clients.check().map_err(during(fault));
+        let injected = injected.map_err(during(fault));
+        world.violations.extend(injected.clone().err());
+        checked.and(injected)?;
         serves = settle(world, may_stop).await.map_err(during(fault))?;
         if !serves || world.accepts_differences {
             break;
@@ -82,6 +107,9 @@ async fn play(world: &mut World, schedule: &Schedule) -> Checked<String> {
     } else {
         world.describe().await
     };
+    if world.present() != REPLICAS {
+        world.exercised.note(Event::BesideSilent);
+    }
     world.end_silence();
     world.restart(&[]).await?;
     if settle(world, may_stop)

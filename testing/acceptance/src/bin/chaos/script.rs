@@ -16,6 +16,9 @@ pub(crate) const FORGED: Id = 999_999;
 
 const ONCE: &str = "once";
 
+/// Precedes what each process of an app has saved.
+const START: &str = "\nstart";
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Defect {
     CrashBefore,
@@ -128,18 +131,42 @@ impl Script {
         fs::remove_file(self.evidence(replica, "state"))
     }
 
+    /// For the app: shows the writes with which a new process begins.
+    pub(crate) fn show_start(&self, replica: u8, writes: &[Id]) -> std::io::Result<()> {
+        self.add_saved(replica, &format!("{START}\n{writes:?}"))
+    }
+
     /// For the app: shows what its files hold, once they do. A restore does not take that back.
     pub(crate) fn show_saved(&self, replica: u8, writes: &[Id]) -> std::io::Result<()> {
+        self.add_saved(replica, &format!("\n{writes:?}"))
+    }
+
+    fn add_saved(&self, replica: u8, text: &str) -> std::io::Result<()> {
         let path = self.evidence(replica, "saved");
         let mut file = File::options().create(true).append(true).open(path)?;
-        file.write_all(format!("\n{writes:?}").as_bytes())
+        file.write_all(text.as_bytes())
+    }
+
+    fn saved_text(&self, replica: u8) -> String {
+        fs::read_to_string(self.evidence(replica, "saved")).unwrap_or_default()
+    }
+
+    /// How many processes of a replica's app have begun on its present disk.
+    pub(crate) fn starts(&self, replica: u8) -> usize {
+        self.saved_text(replica).matches(START).count()
     }
 
     /// The writes that the files of a replica's app have held at any time.
     pub(crate) fn saved(&self, replica: u8) -> BTreeSet<Id> {
-        let text = fs::read_to_string(self.evidence(replica, "saved")).unwrap_or_default();
+        self.saved_by(replica, usize::MAX)
+    }
+
+    /// The same, but only under its first `starts` processes.
+    pub(crate) fn saved_by(&self, replica: u8, starts: usize) -> BTreeSet<Id> {
+        let text = self.saved_text(replica);
+        let lines = text.split(START).skip(1).take(starts).flat_map(str::lines);
         // A kill may have cut a line short.
-        let lists = text.lines().map(serde_json::from_str::<Vec<Id>>);
+        let lists = lines.map(serde_json::from_str::<Vec<Id>>);
         lists.flatten().flatten().collect()
     }
 
@@ -182,12 +209,26 @@ mod tests {
     fn a_saved_write_counts_until_the_disk_is_lost() {
         let directory = tempfile::tempdir().unwrap();
         let script = Script::new(directory.path());
-        fs::write(script.evidence(0, "saved"), "[9").unwrap();
+        script.show_start(0, &[]).unwrap();
+        script.add_saved(0, "\n[9").unwrap();
         for writes in [&[1, 2][..], &[1]] {
             script.show_saved(0, writes).unwrap();
         }
         assert_eq!(script.saved(0), [1, 2].into());
         script.clear_saved(0).unwrap();
         assert!(script.saved(0).is_empty());
+    }
+
+    #[test]
+    fn a_late_save_is_told_from_that_of_a_replay() {
+        let directory = tempfile::tempdir().unwrap();
+        let script = Script::new(directory.path());
+        script.show_start(0, &[1]).unwrap();
+        let starts = script.starts(0);
+        script.show_saved(0, &[1, 2]).unwrap();
+        script.show_start(0, &[1]).unwrap();
+        script.show_saved(0, &[1, 3]).unwrap();
+        assert_eq!(script.saved_by(0, starts), [1, 2].into());
+        assert_eq!(script.saved(0), [1, 2, 3].into());
     }
 }

@@ -1,5 +1,6 @@
 //! Runs many seeds, each in a process of its own, and reports them.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,6 +11,7 @@ use byzantine_harness::namespace::MOUNTS;
 use byzantine_harness::programs::PROGRAMS_VARIABLE;
 
 use crate::exercised::{Event, Exercised, report};
+use crate::pages::DIFFERING_PAGES;
 use crate::schedule::Schedule;
 use crate::{Checked, Options, machine, volumes};
 
@@ -28,8 +30,8 @@ pub(crate) fn run(options: &Options) -> Checked {
     let scratch =
         tempfile::tempdir().map_err(|error| format!("no temporary directory: {error}"))?;
     let library = machine::compile(scratch.path())?;
-    let (next, failed) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
-    let passed = Mutex::new(Vec::new());
+    let (next, failed) = (AtomicUsize::new(0), Mutex::new(BTreeSet::new()));
+    let passed = Mutex::new(BTreeMap::<u64, Vec<Event>>::new());
     let work = || {
         while let Some(schedule) = schedules.get(next.fetch_add(1, Ordering::Relaxed)) {
             let started = Instant::now();
@@ -39,23 +41,35 @@ pub(crate) fn run(options: &Options) -> Checked {
                 Ok((text, events)) => {
                     println!("{schedule}\n  passed in {seconds} s: {text}");
                     let mut passed = passed.lock().unwrap_or_else(PoisonError::into_inner);
-                    passed.push(events);
+                    passed.entry(schedule.seed).or_default().extend(events);
                 }
                 Err(text) => {
                     println!("{schedule}\n  FAILED after {seconds} s: {text}");
                     let mut failed = failed.lock().unwrap_or_else(PoisonError::into_inner);
-                    failed.push(schedule.seed.to_string());
+                    failed.insert(schedule.seed);
                 }
             }
         }
     };
     std::thread::scope(|scope| (0..options.jobs).for_each(|_| drop(scope.spawn(work))));
     let passed = passed.into_inner().unwrap_or_else(PoisonError::into_inner);
-    println!("Exercised by the seeds that passed:\n{}", report(&passed));
     let failed = failed.into_inner().unwrap_or_else(PoisonError::into_inner);
-    let (count, total) = (failed.len(), schedules.len());
+    summarize(passed, &failed, options)
+}
+
+/// A seed has passed only if all of its runs have.
+fn summarize(
+    mut passed: BTreeMap<u64, Vec<Event>>,
+    failed: &BTreeSet<u64>,
+    options: &Options,
+) -> Checked {
+    passed.retain(|seed, _| !failed.contains(seed));
+    let passed: Vec<_> = passed.into_values().collect();
+    println!("Exercised by the seeds that passed:\n{}", report(&passed));
+    let (count, total) = (failed.len(), failed.len() + passed.len());
     if count > 0 {
-        let seeds = failed.join(",");
+        let seeds: Vec<_> = failed.iter().map(u64::to_string).collect();
+        let seeds = seeds.join(",");
         let mode: String = options.kinds().flat_map(|it| [" ", it]).collect();
         return Err(format!(
             "{count} of {total} seeds failed; repeat them with{mode} --seed {seeds}"
@@ -113,6 +127,9 @@ fn command(schedule: &Schedule, options: &Options) -> std::io::Result<Command> {
     command.args(options.kinds());
     for name in &options.without {
         command.args(["--without", name]);
+    }
+    if !schedule.setup.has_differing_pages() {
+        command.args(["--without", DIFFERING_PAGES]);
     }
     if let Some(programs) = &options.programs {
         command.env(PROGRAMS_VARIABLE, std::path::absolute(programs)?);

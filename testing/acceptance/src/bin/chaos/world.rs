@@ -17,7 +17,7 @@ use serde_json::Value;
 use crate::Checked;
 use crate::app::CODE;
 use crate::clients::Clients;
-use crate::exercised::{Event, Exercised};
+use crate::exercised::Exercised;
 use crate::losses::Losses;
 use crate::machine::Machine;
 use crate::schedule::{REPLICAS, Schedule};
@@ -43,6 +43,8 @@ pub(crate) struct World {
     /// An acknowledged write that kills replays, which an administrator may void.
     pub(crate) voidable: Cell<Option<Id>>,
     pub(crate) losses: Losses,
+    /// What the service did wrong without ending the run. Each fails it.
+    pub(crate) violations: Vec<String>,
     pub(crate) has_skipped_time: bool,
     /// Whether `--replay report` was advised. It stays, and lets any later replay lose a write.
     pub(crate) accepts_differences: bool,
@@ -121,6 +123,7 @@ impl World {
             patience,
             voidable: Cell::default(),
             losses: Losses::default(),
+            violations: Vec::new(),
             absent: None,
             is_mute: false,
             has_skipped_time: false,
@@ -179,11 +182,10 @@ impl World {
         self.signal(&[replica], Part::Sidecar, Signal::SIGSTOP);
     }
 
-    /// For a service that has recovered. A mute replica speaks again from the next start on.
+    /// A mute replica speaks again from the next start on.
     pub(crate) fn end_silence(&mut self) {
         if let Some(replica) = self.absent {
             self.signal(&[replica], Part::Sidecar, Signal::SIGCONT);
-            self.exercised.note(Event::BesideSilent);
         }
         self.set_absent(None);
         self.is_mute = false;

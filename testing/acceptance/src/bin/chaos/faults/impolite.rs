@@ -16,7 +16,8 @@
 //! One more client requests the pages that differ whenever the others send requests. In half of
 //! those runs it also continues while the service recovers. Before the first fault, one such page
 //! must get a 502, and every request beside it must succeed. A write to such a page that was
-//! acknowledged counts like any other.
+//! acknowledged counts like any other. These pages cause restart points, which spare replays. So
+//! without `--operations`, such a seed runs a second time without them.
 //!
 //! A run has one or two faults, each after a write that no replay repeats. It ends with a restart,
 //! and a quarter of the runs then rebuild a replica.
@@ -28,7 +29,7 @@
 //! | `crash-three` | The same on three replicas. Or three apps are killed with `byz run`, and the fourth is stopped by its guard. |
 //! | `crash-all` | SIGKILL to every process |
 //! | `failed-point` | The stop at a restart point fails |
-//! | `beside-silent` | One to three apps are killed while another replica has `--fault mute`, or its sidecar stands still. The other three must recover without it. |
+//! | `beside-silent` | One to three apps are killed while another replica has `--fault mute`, or its sidecar stands still. The other three must recover without it, unless it alone has an acknowledged write. |
 //! | `lost-disks` | After Ctrl-C or a crash of every process, two replicas lose all their files, and `byz recover` begins a new epoch |
 //! | `equal-replay` | Three or four replicas crash with no call in flight. Their replays answer the last write as before, but do not store it. The app is always crash-safe. |
 //! | `refused-switch` | The next version fails in its trial, or in the pause. The three replicas outside the trial must serve again without a command, unless the app fails to stop and is not crash-safe. |
@@ -200,7 +201,10 @@ pub(super) async fn change_variable(world: &mut World, fault: &Fault) -> Checked
     world.recover().await?;
     let events = world.exercised.events();
     if world.setup.is_crash_safe && events[earlier..].contains(&Event::Administrator) {
-        return Err("a crash-safe app with equal copies has needed a command".to_owned());
+        fault.blame(
+            world,
+            "a crash-safe app with equal copies has needed a command",
+        );
     }
     world.exercised.note(Event::ChangedVariable);
     Ok(())

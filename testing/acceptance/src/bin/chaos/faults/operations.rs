@@ -64,7 +64,8 @@ pub(super) async fn exec(world: &mut World, fault: &Fault) -> Checked {
             let missing = || format!("command {id} is lost, after: {}", ran.errors);
             return world.clients.has_seen(id).then_some(()).ok_or_else(missing);
         } else if !has_struck {
-            return Err(format!("byz exec failed: {}", ran.errors));
+            fault.blame(world, &format!("byz exec failed: {}", ran.errors));
+            return Ok(());
         }
         world.exercised.note(Event::UndoneOperation);
     }
@@ -94,7 +95,8 @@ pub(super) async fn purge(world: &mut World, fault: &Fault) -> Checked {
         } else if has_struck {
             world.exercised.note(Event::UndoneOperation);
         } else {
-            return Err(format!("byz purge failed: {}", ran.errors));
+            fault.blame(world, &format!("byz purge failed: {}", ran.errors));
+            return Ok(());
         }
         world.recover().await?;
     };
@@ -103,11 +105,17 @@ pub(super) async fn purge(world: &mut World, fault: &Fault) -> Checked {
     }
     let left = holders(world);
     if !left.is_empty() {
-        return Err(format!("the purge has left the secret in {left:#?}"));
+        fault.blame(
+            world,
+            &format!("the purge has left the secret in {left:#?}"),
+        );
     }
     world.recover().await?;
     if !within(world.patience, async || world.clients.is_gone(write).await).await {
-        return Err(format!("the retry of write {} gets no 410", write.id));
+        fault.blame(
+            world,
+            &format!("the retry of write {} gets no 410", write.id),
+        );
     }
     world.exercised.note(Event::Purge);
     Ok(())
