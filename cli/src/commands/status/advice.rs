@@ -73,14 +73,15 @@ fn catching_up(statuses: &Reports) -> Option<String> {
 }
 
 /// Whether the replicas' remedy may lose no acknowledged write. Voiding gives up only one, while the
-/// files of an app that has crashed before it saved them can lack many.
+/// files of an app that has crashed before it saved them can lack many. An app that still serves has
+/// no kept files yet, and can save every write.
 fn keeps_writes(statuses: &Reports) -> bool {
-    let reports = statuses.present().filter_map(Status::points);
-    let copies: Vec<_> = reports.flat_map(|it| &it.copies).collect();
+    let reports = || statuses.present().filter_map(Status::points);
+    let copies: Vec<_> = reports().flat_map(|it| &it.copies).collect();
     let all_lack = !copies.is_empty() && copies.iter().all(|it| it.lacks.is_some());
     statuses.remedy().is_some_and(|(remedy, _)| match remedy {
         Remedy::NoCopy => false,
-        Remedy::KeptFiles => !all_lack,
+        Remedy::KeptFiles => !all_lack || reports().any(|it| it.files_needed),
         _ => true,
     })
 }

@@ -282,8 +282,18 @@ mod tests {
                 let points = serde_json::json!({"remedy": remedy, "copies": [{"lacks": lacks}]});
                 let directory = serde_json::json!({"points": points});
                 status.directory = serde_json::from_value(directory).unwrap();
+            } else if lacks.is_some() {
+                let directory = serde_json::json!({"points": {"filesNeeded": true}});
+                status.directory = serde_json::from_value(directory).unwrap();
             }
         })
+    }
+
+    #[test]
+    fn no_write_is_given_up_while_an_app_serves_that_can_save_it() {
+        let text = with_copies(["KeptFiles", "KeptFiles", ""], Some(3));
+        assert!(text.contains("`byz recover wallet --from-files`"), "{text}");
+        assert!(!text.contains("run `byz void"), "{text}");
     }
 
     #[test]
