@@ -15,7 +15,7 @@ use byzantine_recovery::{Order, OrderKind, Position};
 const PAUSE_LIFETIME: Duration = Duration::from_secs(30);
 
 /// The last call before the latest trial of a version. No administrator writes it.
-const BEFORE_TRIAL: &str = "snapshot-after-trial";
+pub const BEFORE_TRIAL: &str = "snapshot-after-trial";
 
 /// The orders to one replica.
 #[derive(Debug)]

@@ -133,7 +133,8 @@ impl PointMember {
         view.staged = self.store.staged().map(|it| it.digest());
         self.orders.add_to(&mut view);
         let is_proposed = matches!(&*self.proposal.borrow(), Proposal::Valid(next) if next.configuration.switch().is_some());
-        if !is_proposed {
+        // After a failed stop the healthy replicas would replay too, and meet the same difference.
+        if !is_proposed && self.store.stops_safely() {
             view.demanded = view.demanded.max(self.orders.before_trial());
         }
         view.is_approval_used = view.approval.is_some_and(|approved| {

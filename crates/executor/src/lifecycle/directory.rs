@@ -21,12 +21,13 @@ use byzantine_base::error::{LedgerError, SidecarError, SnapshotError};
 use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_base::telemetry::Telemetry;
 use byzantine_consensus::{Execution, Sequence};
-use byzantine_proof::Digest;
+use byzantine_proof::{Change, Digest};
 use byzantine_recovery::PointCause;
 use byzantine_recovery::differences::{self, Choice};
 use byzantine_recovery::directory::{self, Member, PointStep};
 use byzantine_recovery::replay::Event;
 use byzantine_status::Cause;
+use byzantine_store::configurations::Configurations;
 use byzantine_store::directory_snapshots::{
     DirectorySnapshots, PointState, RestartPoint, Shutdown, Topic,
 };
@@ -80,6 +81,18 @@ pub(super) enum StopFailure {
 /// that stop.
 pub(crate) const fn stop_ordinal(call: u64, is_repeated: bool) -> u64 {
     if is_repeated { u64::MAX - call } else { call }
+}
+
+/// Rule 45: the last call before a trial, if the switch has ended and a snapshot with that call follows.
+fn awaited_after_trial(parts: &ExecutorParts, store: &DirectorySnapshots) -> Option<u64> {
+    let chain = parts.port.chain.borrow();
+    let given = Configurations::new(&parts.config.keys).successor().ok()?;
+    let has_ended = given.is_none_or(|(next, _)| next.number() <= chain.current().number());
+    let was_paused = (chain.steps().last()).is_some_and(|it| matches!(it.change(), Change::Abort));
+    let is_due = has_ended && (was_paused || store.stops_safely());
+    Orders::of(&parts.config.data)
+        .before_trial()
+        .filter(|_| is_due)
 }
 
 /// The pause before an app that has failed to start is tried again. Its kept files can be adopted
@@ -761,7 +774,7 @@ impl Directory {
             has_differed: false,
             is_muted: false,
             next_start: None,
-            before_trial: Orders::of(&parts.config.data).before_trial(),
+            before_trial: awaited_after_trial(parts, store),
             returned: None,
         })
     }

@@ -12,6 +12,7 @@ use byzantine_status::KEPT_FILES_FILE;
 use byzantine_store::configurations::{Configurations, PROOFS};
 use byzantine_store::directory::{self, JOURNAL, LEDGER, RECOVERING, VOTE_MARK};
 use byzantine_store::keystore::{KEYS, Keystore, NEXT_KEYS};
+use byzantine_store::orders::BEFORE_TRIAL;
 use byzantine_store::record::may_exist;
 use byzantine_store::serving_record::SERVING_FILES;
 use byzantine_store::versions::{self, INSTANCE_RECORD, VERSIONS};
@@ -23,7 +24,7 @@ use super::report::NEW_KEYS;
 use super::{Plan, Result, Site, Survivor};
 
 /// What a data directory holds besides the files of the first app version. Evidence stays in place.
-const OLD_FILES: [&str; 11] = [
+const OLD_FILES: [&str; 12] = [
     LEDGER,
     "ledger.corrupt",
     "ledger.unchecked",
@@ -33,6 +34,7 @@ const OLD_FILES: [&str; 11] = [
     OrderKind::Void.file(),
     OrderKind::Files.file(),
     OrderKind::Snapshot.file(),
+    BEFORE_TRIAL,
     SERVING_FILES,
     KEPT_FILES_FILE,
 ];

@@ -23,6 +23,11 @@ impl DirectorySnapshots {
         lock(&self.last_shutdown).get()
     }
 
+    /// Whether a stop is unlikely to cost a replay: the app is crash-safe, or its last stop was clean.
+    pub fn stops_safely(&self) -> bool {
+        self.settings.crash_safe || self.last_shutdown() == Some(Shutdown::Clean)
+    }
+
     /// Records how the app last stopped, so that a restarted sidecar still knows. Blocks.
     pub fn note_shutdown(&self, shutdown: Shutdown) {
         lock(&self.last_shutdown).set(shutdown);

@@ -298,7 +298,9 @@ fn a_new_version_that_ruins_the_files_in_the_pause_costs_no_replay() {
 fn the_replica_of_a_trial_returns_without_a_replay() {
     for is_paused in [false, true] {
         run(async move {
-            let mut shop = Shop::open(&[]).await;
+            let launch = Launch::new("Directory", shop);
+            let launch = launch.with(json!({"directory": {"crashSafe": !is_paused}}));
+            let mut shop = Shop::launch(launch, &[]).await;
             shop.0.faults.add("rotated");
             shop.begin_trial("v2").await;
             assert_eq!(shop.0.faults.count("starts-0"), 1);
@@ -318,7 +320,9 @@ fn the_replica_of_a_trial_returns_without_a_replay() {
 fn the_replica_of_a_trial_replays_if_it_can_get_no_snapshot() {
     for is_needed in [false, true] {
         run(async move {
-            let mut shop = Shop::open(&["log"]).await;
+            let launch = Launch::new("Directory", shop);
+            let launch = launch.with(json!({"directory": {"crashSafe": true}}));
+            let mut shop = Shop::launch(launch, &["log"]).await;
             shop.begin_trial("v2").await;
             shop.0.kill_replicas(is_needed.then_some(2)).await;
             shop.refuse_trial().await;
@@ -326,6 +330,18 @@ fn the_replica_of_a_trial_replays_if_it_can_get_no_snapshot() {
             assert_eq!(shop.said(3, "/past/replayedCalls").await, 3);
         });
     }
+}
+
+#[test]
+fn a_refused_trial_stops_no_app_whose_stop_may_fail() {
+    run(async {
+        let mut shop = Shop::open(&[]).await;
+        shop.begin_trial("v2").await;
+        shop.refuse_trial().await;
+        shop.have_orders(2).await;
+        assert_eq!(shop.order().await, 3, "the app has not restarted");
+        assert!(!shop.0.console().contains("requested a restart point"));
+    });
 }
 
 #[test]
