@@ -12,11 +12,29 @@ use byzantine_proof::Digest;
 use super::plan::Plan;
 use super::sealing::SECRET_FILE;
 
-/// The app does not inherit these, or they differ between any two logins.
-const IGNORED: [&str; 9] = [
-    "PORT", "PWD", "OLDPWD", "SHLVL", "_", "TERM", "COLUMNS", "LINES", "WINDOWID",
+/// The app does not inherit these, or they differ between any two logins or starts by systemd.
+const IGNORED: [&str; 11] = [
+    "PORT",
+    "PWD",
+    "OLDPWD",
+    "SHLVL",
+    "_",
+    "TERM",
+    "COLUMNS",
+    "LINES",
+    "WINDOWID",
+    "INVOCATION_ID",
+    "JOURNAL_STREAM",
 ];
-const IGNORED_PREFIXES: [&str; 5] = ["SSH_", "TERM_", "TMUX", "XDG_SESSION_", "DBUS_"];
+const IGNORED_PREFIXES: [&str; 7] = [
+    "SSH_",
+    "TERM_",
+    "TMUX",
+    "XDG_SESSION_",
+    "DBUS_",
+    "SYSTEMD_",
+    "WATCHDOG_",
+];
 
 /// Enough to notice a change, and too few to confirm a guess.
 const DIGEST_BYTES: usize = 2;
