@@ -87,8 +87,8 @@ async fn back_up(arguments: &OnlineBackupArguments) -> Result<ExitCode, CliError
         report.uncertified.iter().for_each(output::warn);
         if let Some(why) = &report.uncopied {
             output::warn(format_args!(
-                "the app's files could not be copied ({why}), so only a replay can restore the writes \
-                 after the backup's snapshot\n  next: run `byz snapshot`, and make another backup"
+                "the backup has the latest writes only as requests, and not in the app's files: {why}. \
+                 A restore whose replay differs would lose them\n  next: run `byz snapshot`, and make another backup"
             ));
         }
         match arguments.output {

@@ -31,7 +31,8 @@ impl Executor {
         let since = *self.copy_wanted_since.get_or_insert_with(Instant::now);
         if self.lifecycle.is_halted() {
             // Its kept files go into the backup instead.
-            return drop(store.take_copy_request().map(|it| it.send(Ok(None))));
+            let halted = Err("the app is halted".to_owned());
+            return drop(store.take_copy_request().map(|it| it.send(halted)));
         }
         self.lifecycle.review_failed_writes().await;
         let (Some((instance, applied)), Held::Served(extent)) = (
@@ -61,14 +62,10 @@ impl Executor {
         } else {
             let copy = run_blocking(move || store.copy_running(extent, end, is_crash_safe)).await;
             let has_run = self.lifecycle.app.instances().current() == Some(instance);
-            match copy {
-                Ok(Some(copy)) if copy.kept.extent.finished < extent.finished => {
-                    Err("the app has saved nothing since its last snapshot".to_owned())
-                }
-                Ok(copy) if has_run => Ok(copy),
-                Ok(_) => Err("the app has exited meanwhile".to_owned()),
-                Err(error) => Err(error.to_string()),
-            }
+            has_run
+                .then_some(copy)
+                .ok_or_else(|| "the app has exited".to_owned())
+                .flatten()
         };
         // The backup may have ended.
         drop(request.send(copied));

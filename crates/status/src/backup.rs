@@ -46,7 +46,7 @@ pub struct BackupReport {
     /// Present if it has an uncertified snapshot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uncertified: Option<UncertifiedSnapshot>,
-    /// Why it lacks a copy of the files of a running `Directory` app, if it should have one.
+    /// Why the files in it lack some acknowledged writes of a `Directory` app, if they do.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub uncopied: Option<String>,
 }

@@ -14,6 +14,7 @@ use byzantine_base::error::SidecarError;
 use byzantine_config::{Config, StateKind};
 use byzantine_consensus::{Blob, Entries, Entry, LedgerState, Sequence};
 use byzantine_proof::{Chain, Configuration, Digest, ReplicaId, SecretKey};
+use byzantine_recovery::directory::Condition;
 use byzantine_status::{BackupReport, BackupRequest};
 use byzantine_store::archive;
 use byzantine_store::blobs::BlobStore;
@@ -34,6 +35,8 @@ use super::{BackupError, Result, contents};
 const MAX_RECIPIENTS: usize = 16;
 
 const SWITCHING: &str = "it is switching to another app version";
+
+const UNSAVED: &str = "the app has not saved them, or it was outvoted";
 
 /// A large body is included again only after so many others.
 const REMEMBERED_BODIES: usize = 1 << 15;
@@ -124,11 +127,12 @@ impl Source {
         let snapshot = self.usable_snapshot(&extent)?;
         let point = snapshot.as_ref().map(Snapshot::point);
         let copy = self.copy(&extent, point, running.map(|copy| &copy.kept))?;
-        let uncertified = (copy.as_ref().filter(|copy| copy.is_snapshot))
-            .map(|copy| extent.uncertified(copy.kept.extent.finished));
+        let snapshot_copy = copy.as_ref().filter(|it| it.kept.is_snapshot(it.is_saved));
+        let uncertified = snapshot_copy.map(|copy| extent.uncertified(copy.kept.extent.finished));
+        let uncopied = uncertified.is_none() && lacks_writes(&extent, point, copy.as_ref());
         let copy = copy.map(|copy| {
-            let record = if copy.is_snapshot {
-                Record::UncertifiedSnapshot(copy.kept)
+            let record = if copy.is_saved {
+                Record::SavedFiles(copy.kept)
             } else {
                 Record::KeptFiles(copy.kept)
             };
@@ -161,7 +165,7 @@ impl Source {
         Ok(BackupReport {
             sequence: end.sequence.0,
             uncertified,
-            uncopied: copied.as_ref().err().cloned(),
+            uncopied: uncopied.then(|| copied.as_ref().err().map_or(UNSAVED, |why| why).to_owned()),
             ..BackupReport::default()
         })
     }
@@ -174,6 +178,11 @@ impl Source {
         let Some(store) = self.snapshots.directories() else {
             return Ok(Ok(None));
         };
+        let is_serving = store.point_state().own_report.borrow().app == Condition::Serving;
+        if !is_serving && store.view().is_spare() {
+            let why = "its app does not serve, and the other replicas have later files";
+            return Err(refused(why, "back up another replica, or try again later"));
+        }
         let (response, began) = (store.ask_for_copy(), Instant::now());
         loop {
             match response.recv_timeout(PROGRESS_INTERVAL) {
@@ -492,6 +501,19 @@ fn put_chunks(
         }
         Ok(())
     })
+}
+
+/// Whether only a replay can restore some acknowledged write of a `Directory` app. A restore does not
+/// share the copy of an outvoted app.
+fn lacks_writes(extent: &Extent<'_>, snapshot: Option<Point>, copy: Option<&BackupCopy>) -> bool {
+    let files = copy
+        .map(|copy| copy.kept.extent)
+        .filter(|files| !files.is_outvoted);
+    let last = files
+        .map(|files| files.finished)
+        .max(snapshot.map(|point| point.ordinal));
+    extent.state == StateKind::Directory
+        && extent.uncertified(last.unwrap_or_default()).later_writes != Some(0)
 }
 
 fn lost_snapshot() -> BackupError {

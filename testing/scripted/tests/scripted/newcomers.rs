@@ -177,6 +177,36 @@ fn a_restore_has_the_writes_after_the_snapshot_that_no_replay_repeats() {
 }
 
 #[test]
+fn the_files_of_one_replica_do_not_overrule_the_replay_of_a_restore() {
+    for is_crash_safe in [true, false] {
+        run(async move {
+            let settings = json!({"directory": {"crashSafe": is_crash_safe}});
+            let mut service = Launch::new("Directory", app).with(settings).start().await;
+            write(&service, &["/first", "/last"]).await;
+            let damaged = format!("SQLite format 3\0{:496}", "");
+            fs::write(service.replica_directory(1).join("app/notes"), damaged).unwrap();
+            let backup = back_up(&service, 1).await;
+
+            let client = restore(&mut service, &backup).await;
+            caught_up(&service).await;
+            assert_eq!(notes(&client).await, json!(["/first", "/last"]));
+        });
+    }
+}
+
+#[test]
+fn a_backup_says_that_its_files_lack_a_write_which_its_app_has_failed() {
+    run(async {
+        let service = Launch::new("Directory", app).start().await;
+        write(&service, &["/first"]).await;
+        assert_eq!(back_up(&service, 1).await.report.uncopied, None);
+        write(&service, &["/busy/1"]).await;
+        has_failed(&service, 1, &[2]).await;
+        assert!(back_up(&service, 1).await.report.uncopied.is_some());
+    });
+}
+
+#[test]
 fn the_files_of_a_backup_amid_writes_have_each_write_of_its_log() {
     run(async {
         let mut service = Launch::new("Directory", app).start().await;
