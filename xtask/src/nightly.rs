@@ -117,7 +117,7 @@ const STEPS: &[Step] = &[
         --keep {target}/logs/nightly/chaos"),
     step("chaos-lifecycle", 150, "cargo xtask chaos --lifecycle --seeds 100 --from {seed} \
         --jobs 2 --keep {target}/logs/nightly/chaos-lifecycle"),
-    step("chaos-impolite", 30, "cargo xtask chaos --impolite --seeds 100 --from {seed} \
+    step("chaos-impolite", 50, "cargo xtask chaos --impolite --seeds 100 --from {seed} \
         --jobs 8 --keep {target}/logs/nightly/chaos-impolite"),
     step("chaos-readers", 120, "cargo xtask chaos --readers --seeds 100 --from {seed} \
         --jobs 2 --keep {target}/logs/nightly/chaos-readers"),

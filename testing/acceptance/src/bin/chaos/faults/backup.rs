@@ -16,7 +16,7 @@ pub(super) async fn back_up(world: &mut World, fault: &Fault) -> Checked {
     let world = &*world;
     let taken = take(world, fault.targets[0], "busy.age");
     let (file, ()) = tokio::join!(taken, world.clients.traffic(24));
-    let [file, key, policy] = [file?, identity(), world.clients.policy()].map(|it| text(&it));
+    let [file, key, policy] = [file?.0, identity(), world.clients.policy()].map(|it| text(&it));
     let ran = byz(["verify-backup", &file, "-i", &key, "--policy", &policy]);
     if ran.code != Some(0) {
         return Err(format!("the backup does not verify: {}", ran.errors));
@@ -36,7 +36,12 @@ pub(super) async fn restore(world: &mut World, fault: &Fault) -> Checked {
         let state = world.describe().await;
         return Err(format!("replica {source} answers no read\n{state}"));
     }
-    let file = take(world, source, "last.age").await?;
+    let (mut file, warnings) = take(world, source, "last.age").await?;
+    if warnings.contains("run `byz snapshot`") {
+        let data = text(&world.service.data());
+        world.byz(&["snapshot", "--data", &data]).await?;
+        (file, _) = take(world, source, "advised.age").await?;
+    }
     world.service.kill_everything();
     harness(fs::remove_dir_all(world.service.data()))?;
     let [file, key, policy] = [file, identity(), world.clients.policy()].map(|it| text(&it));
@@ -47,20 +52,24 @@ pub(super) async fn restore(world: &mut World, fault: &Fault) -> Checked {
     Ok(())
 }
 
-/// Repeats the command for as long as its refusal says so, as an administrator would.
-async fn take(world: &World, replica: u8, name: &str) -> Checked<PathBuf> {
+/// Repeats the command for as long as its refusal says so, as an administrator would. Returns the
+/// file and the warnings.
+async fn take(world: &World, replica: u8, name: &str) -> Checked<(PathBuf, String)> {
     let data = world.service.data();
-    let (file, mut failure) = (data.with_file_name(name), None);
+    let (file, mut last) = (data.with_file_name(name), Err(String::new()));
     let is_final = async || {
         let ran = online_backup(&file, &data, replica).await;
-        failure = (ran.code != Some(0)).then_some(ran.errors);
-        failure.as_ref().is_none_or(|it| !it.contains("try again"))
+        let is_final = ran.code == Some(0) || !ran.errors.contains("try again");
+        last = if ran.code == Some(0) {
+            Ok(ran.errors)
+        } else {
+            Err(ran.errors)
+        };
+        is_final
     };
     within(world.patience, is_final).await;
-    match failure {
-        Some(errors) => Err(format!("byz online-backup failed: {errors}")),
-        None => Ok(file),
-    }
+    let warnings = last.map_err(|errors| format!("byz online-backup failed: {errors}"))?;
+    Ok((file, warnings))
 }
 
 /// On a thread of its own, so that clients go on meanwhile.

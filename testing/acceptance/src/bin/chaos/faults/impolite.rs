@@ -40,7 +40,7 @@
 //! | Fault | What happens |
 //! |---|---|
 //! | `change-variable` | Every process is killed with no call in flight. The next start has a variable with which the app refuses all earlier writes. A crash-safe app must return without a command. |
-//! | `restore-unrepeatable` | `byz snapshot` and a backup follow a write that no replay repeats. The backup is then all that is left of the service. Without the snapshot, that write would be lost. |
+//! | `restore-unrepeatable` | A backup follows a write that no replay repeats, and is then all that is left of the service. A crash-safe app must return without a further command. |
 
 use std::fs;
 use std::time::Duration;
@@ -196,27 +196,34 @@ pub(super) async fn change_variable(world: &mut World, fault: &Fault) -> Checked
     kill_everything(&mut world.service);
     world.losses = world.losses_after(&REPLICAS);
     world.keep_variable(KEY_VARIABLE, &world.clients.read().id.to_string());
-    let earlier = world.exercised.events().len();
     world.spawn(&[]).await;
-    world.recover().await?;
-    let events = world.exercised.events();
-    if world.setup.is_crash_safe && events[earlier..].contains(&Event::Administrator) {
-        fault.blame(
-            world,
-            "a crash-safe app with equal copies has needed a command",
-        );
-    }
+    recover_unaided(world, fault).await?;
     world.exercised.note(Event::ChangedVariable);
     Ok(())
 }
 
-/// The service is restored from a backup that has a write which no replay repeats. An online backup
-/// has the app's files only as a snapshot, so one is taken first, as the manual advises.
+/// The service is restored from a backup that has a write which no replay repeats. An app that is not
+/// crash-safe may have that write only in memory, so it first gets the snapshot that the manual advises.
 pub(super) async fn restore(world: &mut World, fault: &Fault) -> Checked {
     set_off_habits(world, fault).await?;
-    let data = world.service.data().display().to_string();
-    world.byz(&["snapshot", "--data", &data]).await?;
-    super::backup::restore(world, fault).await
+    if !world.setup.is_crash_safe {
+        let data = world.service.data().display().to_string();
+        world.byz(&["snapshot", "--data", &data]).await?;
+    }
+    super::backup::restore(world, fault).await?;
+    recover_unaided(world, fault).await
+}
+
+/// Waits until the service has recovered from a fault that has left all replicas with the same files.
+async fn recover_unaided(world: &mut World, fault: &Fault) -> Checked {
+    let earlier = world.exercised.events().len();
+    world.recover().await?;
+    let events = world.exercised.events();
+    if world.setup.is_crash_safe && events[earlier..].contains(&Event::Administrator) {
+        let violation = "a crash-safe app with equal copies has needed a command";
+        fault.blame(world, violation);
+    }
+    Ok(())
 }
 
 /// A restart point becomes due, and its stop fails.
