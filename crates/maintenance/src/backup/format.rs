@@ -20,7 +20,7 @@ const FORMAT_1: &[u8] = b"byzantine-online-backup/1\n";
 /// That of a backup with [`Record::KeptFiles`], which earlier releases cannot read.
 const FORMAT_2: &[u8] = b"byzantine-online-backup/2\n";
 
-/// That of a backup with [`Record::SavedFiles`], for the same reason.
+/// That of a backup with [`Record::UncertifiedSnapshot`], for the same reason.
 const FORMAT_3: &[u8] = b"byzantine-online-backup/3\n";
 
 /// More than the longest piece of a ledger.
@@ -56,8 +56,8 @@ pub(super) enum Record {
     End([u8; 64]),
     /// With data: the chunks of a `Directory` app's kept files.
     KeptFiles(Kept),
-    /// With data: the same for an uncertified snapshot, or the files of a running crash-safe app.
-    SavedFiles(Kept),
+    /// With data: the same for an uncertified snapshot, which a restore takes as kept files.
+    UncertifiedSnapshot(Kept),
 }
 
 impl Record {
@@ -65,7 +65,7 @@ impl Record {
     const fn format(&self) -> &'static [u8] {
         match self {
             Self::KeptFiles(_) => FORMAT_2,
-            Self::SavedFiles(_) => FORMAT_3,
+            Self::UncertifiedSnapshot(_) => FORMAT_3,
             _ => FORMAT_1,
         }
     }

@@ -127,12 +127,12 @@ impl Source {
         let snapshot = self.usable_snapshot(&extent)?;
         let point = snapshot.as_ref().map(Snapshot::point);
         let copy = self.copy(&extent, point, running.map(|copy| &copy.kept))?;
-        let snapshot_copy = copy.as_ref().filter(|it| it.kept.is_snapshot(it.is_saved));
-        let uncertified = snapshot_copy.map(|copy| extent.uncertified(copy.kept.extent.finished));
+        let uncertified = (copy.as_ref().filter(|copy| copy.is_snapshot))
+            .map(|copy| extent.uncertified(copy.kept.extent.finished));
         let uncopied = uncertified.is_none() && lacks_writes(&extent, point, copy.as_ref());
         let copy = copy.map(|copy| {
-            let record = if copy.is_saved {
-                Record::SavedFiles(copy.kept)
+            let record = if copy.is_snapshot {
+                Record::UncertifiedSnapshot(copy.kept)
             } else {
                 Record::KeptFiles(copy.kept)
             };

@@ -180,7 +180,7 @@ impl Target<'_> {
         let roots = &self.description.roots;
         let signature = loop {
             let record = reader.next()?;
-            let is_saved = matches!(record, Record::SavedFiles(_));
+            let is_snapshot = matches!(record, Record::UncertifiedSnapshot(_));
             match record {
                 Record::File(name) if admits_file(&name, label) => {
                     write(&mut reader, &self.directory.join(name))?;
@@ -197,11 +197,11 @@ impl Target<'_> {
                     point = Some(Point::from(&summary));
                     snapshot::of_directories(&mut reader, &version, roots, summary)?;
                 }
-                Record::KeptFiles(files) | Record::SavedFiles(files)
+                Record::KeptFiles(files) | Record::UncertifiedSnapshot(files)
                     if kept.is_none() && is_directory =>
                 {
-                    kept = Some((files.extent.finished, files.is_snapshot(is_saved)));
-                    snapshot::kept_files(&mut reader, &version, roots, files, is_saved)?;
+                    kept = Some((files.extent.finished, is_snapshot));
+                    snapshot::kept_files(&mut reader, &version, roots, files, is_snapshot)?;
                 }
                 Record::Anchor(certificate) => log.begin_at(certificate)?,
                 Record::Hashes(hashes) => log.take_hashes(&hashes)?,

@@ -59,12 +59,15 @@ impl AppFiles {
 impl FileCopy {
     /// Makes it the kept copy in the new data directory `target`. False unless `source` has it.
     ///
-    /// Only a source that `is_trusted` can say that a backup has supplied them as saved files.
+    /// Only a source that `is_trusted` can say that the app had stopped in order at a restart point.
     pub(super) fn install(&self, source: &Path, target: &Path, is_trusted: bool) -> Result<bool> {
         let [from, to] = [source, target].map(|it| versions::directory(it, &self.label));
         let (from, to) = (from.join(STORE), to.join(STORE));
         let found = Kept::read_from(&from)?.filter(|it| it.summary.digest() == self.digest);
-        let is_saved = is_trusted && found.as_ref().is_some_and(|kept| kept.is_saved_in(&from));
+        let is_snapshot = is_trusted
+            && found
+                .as_ref()
+                .is_some_and(|kept| kept.is_snapshot_in(&from));
         let found = found.and_then(|it| Some((it.examine(&from)?, it.summary)));
         let Some(((chunks, _), summary)) = found.filter(|((_, data), _)| *data == self.data) else {
             return Ok(false);
@@ -83,7 +86,7 @@ impl FileCopy {
             extent: self.extent,
             is_crash_safe: self.is_crash_safe,
         };
-        kept.write_to(&to, is_saved)?;
+        kept.write_to(&to, is_snapshot)?;
         Ok(true)
     }
 }

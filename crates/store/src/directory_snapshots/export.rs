@@ -21,8 +21,8 @@ pub struct BackupCopy {
     pub kept: Kept,
     /// Under which name this store has them.
     pub stored: Summary,
-    /// Whether the app had left all its writes in them; see [`Ended::ForBackup`].
-    pub is_saved: bool,
+    /// Whether they are those of an uncertified snapshot.
+    pub is_snapshot: bool,
 }
 
 impl DirectorySnapshots {
@@ -38,16 +38,11 @@ impl DirectorySnapshots {
         let kept = self.kept();
         let finished = kept.as_ref().map(|kept| kept.extent.finished);
         let later = uncertified.filter(|snapshot| Some(snapshot.point.ordinal) >= finished);
-        let (mut kept, stored, is_saved, failed) = if let Some(running) = running {
-            // Files whose last write is unknown count as unsaved, and judge no replay.
-            let (mut kept, is_saved) = (running.clone(), running.is_crash_safe);
-            kept.extent.begun.take_if(|_| !is_saved);
-            (
-                kept,
-                running.summary.clone(),
-                is_saved,
-                self.failed_writes(),
-            )
+        let (mut kept, stored, is_snapshot, failed) = if let Some(running) = running {
+            // Such an app may save by a timer, and its stale files must not stop a correct replay.
+            let mut kept = running.clone();
+            kept.extent.begun.take_if(|_| !running.is_crash_safe);
+            (kept, running.summary.clone(), false, self.failed_writes())
         } else if let Some(snapshot) = later {
             let call = snapshot.point.ordinal;
             let kept = Kept {
@@ -63,9 +58,9 @@ impl DirectorySnapshots {
             (kept, snapshot, true, self.failed_writes())
         } else {
             let stored = kept.as_ref()?.summary.clone();
-            let is_saved = lock(&self.copies).ended() == Some(Ended::ForBackup);
+            let is_snapshot = lock(&self.copies).ended() == Some(Ended::AtPoint);
             let failed = self.failed_writes_of(stored.digest());
-            (kept?, stored, is_saved, failed)
+            (kept?, stored, is_snapshot, failed)
         };
         if let Some(first) = failed.first() {
             kept.extent.finished = kept.extent.finished.min(first.saturating_sub(1));
@@ -73,7 +68,7 @@ impl DirectorySnapshots {
         Some(BackupCopy {
             kept,
             stored,
-            is_saved,
+            is_snapshot,
         })
     }
 
@@ -84,11 +79,6 @@ impl DirectorySnapshots {
 }
 
 impl Kept {
-    /// Whether a backup's copy is an uncertified snapshot, and not the files of a running app.
-    pub const fn is_snapshot(&self, is_saved: bool) -> bool {
-        is_saved && self.extent.is_terminated
-    }
-
     /// The copy in a store that is not open, whether or not it is intact.
     pub fn read_from(store: &Path) -> Result<Option<Self>, SnapshotError> {
         Ok(Record::<Option<Self>>::load(store.join(KEPT))?
@@ -96,14 +86,14 @@ impl Kept {
             .clone())
     }
 
-    /// Whether it is a saved copy from a backup, according to a store that is not open.
-    pub fn is_saved_in(&self, store: &Path) -> bool {
-        *ending_in(store).get() == Some((self.name(), Ended::ForBackup))
+    /// Whether it is an uncertified snapshot from a backup, according to a store that is not open.
+    pub fn is_snapshot_in(&self, store: &Path) -> bool {
+        *ending_in(store).get() == Some((self.name(), Ended::AtPoint))
     }
 
     /// Makes it the copy of a store that is not open, and that has its chunks.
-    pub fn write_to(self, store: &Path, is_saved: bool) -> Result<(), SnapshotError> {
-        ending_in(store).set(is_saved.then(|| (self.name(), Ended::ForBackup)))?;
+    pub fn write_to(self, store: &Path, is_snapshot: bool) -> Result<(), SnapshotError> {
+        ending_in(store).set(is_snapshot.then(|| (self.name(), Ended::AtPoint)))?;
         Record::load(store.join(KEPT))?.set(Some(self))
     }
 
@@ -161,19 +151,19 @@ mod tests {
             let copy = replica
                 .store
                 .backup_copy(None, replica.store.newest_summary());
-            copy.map(|copy| (copy.is_saved, copy.kept.extent.finished))
+            copy.map(|copy| (copy.is_snapshot, copy.kept.extent.finished))
         };
         assert!(replica.store.backup_copy(None, None).is_none());
         assert_eq!(chosen(), Some((true, 100)));
         replica.store.note_failed_writes(&[40]);
         assert_eq!(chosen(), Some((true, 39)));
-        for (finished, is_saved) in [(90, true), (150, false)] {
+        for (finished, is_snapshot) in [(90, true), (150, false)] {
             let extent = Extent {
                 finished,
                 ..Extent::default()
             };
             replica.store.keep(extent, 0, true).unwrap();
-            assert_eq!(chosen(), Some((is_saved, 39)));
+            assert_eq!(chosen(), Some((is_snapshot, 39)));
         }
     }
 

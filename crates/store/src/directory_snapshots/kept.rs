@@ -45,9 +45,9 @@ pub enum Ended {
     HandedOver,
     /// This read was under way.
     Reading(u64),
-    /// A backup has supplied the files: an uncertified snapshot, or those of a running crash-safe app.
-    /// Only one replica speaks for them, so no replay is compared with them.
-    ForBackup,
+    /// In order, at a restart point whose snapshot was not certified. A backup has supplied the files.
+    /// The replicas' files differed there, so no replay is compared with them.
+    AtPoint,
 }
 
 /// The digest of a copy, and its last write.
@@ -246,7 +246,7 @@ impl DirectorySnapshots {
             Some(Ended::Reading(call)) => copy.open_read = Some(call),
             ended => copy.is_saved |= ended.is_some(),
         }
-        copy.is_exact &= copies.ended() != Some(Ended::ForBackup);
+        copy.is_exact &= copies.ended() != Some(Ended::AtPoint);
         copy.is_complete = self.failed_writes_of(copy.digest).is_empty();
         let databases = copies.databases.filter(|(name, _)| *name == copy.digest);
         copy.databases = databases.and_then(|(_, digest)| digest);

@@ -24,6 +24,7 @@ use crate::restart_points::{approve, caught_up, points, reports, snapshots, take
 /// | Path | Effect |
 /// |---|---|
 /// | `/dated` | Is refused during `expired`. |
+/// | `/hook` | Gets its usual response during `expired`, and is not stored. |
 /// | `/own` | Also writes a file that differs between the replicas. |
 /// | `/busy/N` | Gets a 500 on replica N, which does not store it. |
 /// | `/broken` | Gets a 500 on every replica. |
@@ -36,6 +37,7 @@ async fn app(process: Process) -> u8 {
         match &*request.path {
             _ if request.method != "POST" => return Reply::json(200, &lines(&notes)),
             "/dated" if process.has("expired") => return Reply::json(403, &"expired"),
+            "/hook" if process.has("expired") => return Reply::json(200, &"stored"),
             path if path == busy || path == "/broken" => return Reply::json(500, &"locked"),
             "/own" => store(&process.directory.join("own"), [process.replica]),
             _ => {}
@@ -157,12 +159,16 @@ fn a_restore_is_not_compared_with_the_uncertified_snapshot() {
 
 #[test]
 fn a_restore_has_the_writes_after_the_snapshot_that_no_replay_repeats() {
-    for first in ["/first", "/own"] {
+    for (first, last) in [
+        ("/first", "/dated"),
+        ("/own", "/dated"),
+        ("/first", "/hook"),
+    ] {
         run(async move {
             let mut service = crash_safe().start().await;
             write(&service, &[first]).await;
             request_snapshot(&service).await;
-            write(&service, &["/dated"]).await;
+            write(&service, &[last]).await;
             let starts = service.faults.count("starts-1");
             let backup = back_up(&service, 1).await;
             assert_eq!(backup.report.uncopied, None);
@@ -171,27 +177,24 @@ fn a_restore_has_the_writes_after_the_snapshot_that_no_replay_repeats() {
             service.faults.add("expired");
             let client = restore(&mut service, &backup).await;
             caught_up(&service).await;
-            assert_eq!(notes(&client).await, json!([first, "/dated"]));
+            assert_eq!(notes(&client).await, json!([first, last]));
         });
     }
 }
 
 #[test]
-fn the_files_of_one_replica_do_not_overrule_the_replay_of_a_restore() {
-    for is_crash_safe in [true, false] {
-        run(async move {
-            let settings = json!({"directory": {"crashSafe": is_crash_safe}});
-            let mut service = Launch::new("Directory", app).with(settings).start().await;
-            write(&service, &["/first", "/last"]).await;
-            let damaged = format!("SQLite format 3\0{:496}", "");
-            fs::write(service.replica_directory(1).join("app/notes"), damaged).unwrap();
-            let backup = back_up(&service, 1).await;
+fn the_stale_files_of_an_app_that_is_not_crash_safe_do_not_stop_the_replay_of_a_restore() {
+    run(async {
+        let mut service = Launch::new("Directory", app).start().await;
+        write(&service, &["/first", "/last"]).await;
+        let stale = format!("SQLite format 3\0{:496}", "");
+        fs::write(service.replica_directory(1).join("app/notes"), stale).unwrap();
+        let backup = back_up(&service, 1).await;
 
-            let client = restore(&mut service, &backup).await;
-            caught_up(&service).await;
-            assert_eq!(notes(&client).await, json!(["/first", "/last"]));
-        });
-    }
+        let client = restore(&mut service, &backup).await;
+        caught_up(&service).await;
+        assert_eq!(notes(&client).await, json!(["/first", "/last"]));
+    });
 }
 
 #[test]

@@ -67,14 +67,14 @@ pub(super) fn kept_files(
     version: &Path,
     roots: &[String],
     kept: Kept,
-    is_saved: bool,
+    is_snapshot: bool,
 ) -> Result<()> {
     // Anything else would become a certified snapshot.
     if !kept.summary.is_copy() {
         return Err(mismatch());
     }
     of_directories(reader, version, roots, kept.summary.clone())?;
-    Ok(kept.write_to(&version.join(STORE), is_saved)?)
+    Ok(kept.write_to(&version.join(STORE), is_snapshot)?)
 }
 
 fn mismatch() -> BackupError {
