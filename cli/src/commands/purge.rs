@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use byzantine_cli_base::files::paths::{ReplicaDirectory, is_purged};
 use byzantine_cli_base::output::{self, prompt};
-use byzantine_status::Status;
+use byzantine_status::{Remedy, Status};
 use byzantine_switch::{Attempt, Stage};
 use clap::Args;
 
@@ -19,10 +19,12 @@ use crate::service::target::{Replicas, WholeService};
 
 const PERIOD: Duration = Duration::from_millis(500);
 
-/// How long a replica may stay silent while it restarts.
+/// How long a replica may stay silent while it restarts, or halted before a repair.
 const SILENCE: Duration = Duration::from_mins(1);
 
 const SILENT: &str = "it does not respond";
+
+const HALTED: &str = "its replay differs, and it needs an administrator";
 
 /// Arguments of `byz purge`.
 #[derive(Debug, Args)]
@@ -122,16 +124,18 @@ async fn wait(arguments: &PurgeArguments, label: &str) -> Result<(), CliError> {
         if left.is_empty() {
             return Ok(());
         }
-        let is_hopeless = began.elapsed() >= SILENCE && left.iter().all(|it| it.ends_with(SILENT));
-        if is_hopeless || began.elapsed() >= *arguments.timeout {
+        if (began.elapsed() >= SILENCE && is_hopeless(&left))
+            || began.elapsed() >= *arguments.timeout
+        {
             return Err(CliError::Undecided {
                 why: format!(
                     "the purge is certified, and not finished:\n  {}",
                     left.join("\n  ")
                 ),
-                next: "nothing, unless a replica stays down: each finishes it by itself, and \
-                       `byz status` shows that"
-                    .to_owned(),
+                next:
+                    "follow `byz status` if a replica stays down or halted; each then finishes it \
+                       by itself"
+                        .to_owned(),
             });
         }
         if left != shown && began.elapsed() >= 4 * PERIOD {
@@ -142,6 +146,16 @@ async fn wait(arguments: &PurgeArguments, label: &str) -> Result<(), CliError> {
     }
 }
 
+/// Whether waiting cannot end the purge.
+fn is_hopeless(left: &[String]) -> bool {
+    left.iter().all(|it| it.ends_with(SILENT)) || left.iter().any(|it| it.ends_with(HALTED))
+}
+
+fn needs_administrator(status: &Status) -> bool {
+    let remedy = status.points().and_then(|points| points.remedy);
+    remedy.is_some_and(|it| !matches!(it, Remedy::Fetch | Remedy::Repair | Remedy::Wait))
+}
+
 /// What still has earlier copies, and why.
 async fn remaining(service: &WholeService, label: &str) -> Result<Vec<String>, CliError> {
     let replicas = service.replicas().await?;
@@ -150,6 +164,7 @@ async fn remaining(service: &WholeService, label: &str) -> Result<Vec<String>, C
     let has_copies = |directory: &std::path::Path| !is_purged(directory, label);
     let directory = replicas.directory.as_deref();
     let why = |number, status: Option<Status>| {
+        let is_halted = status.as_ref().is_some_and(needs_administrator);
         let purge = status.map(|it| {
             it.held
                 .and_then(|it| it.purge)
@@ -158,6 +173,7 @@ async fn remaining(service: &WholeService, label: &str) -> Result<Vec<String>, C
         Some(match purge {
             None => SILENT.to_owned(),
             Some(None) => "it has not reached the purge".to_owned(),
+            Some(Some(purge)) if !purge.is_done && is_halted => HALTED.to_owned(),
             Some(Some(purge)) if !purge.is_done => purge.detail,
             _ if has_copies(&ReplicaDirectory::of(directory?, number).0) => {
                 "`byz run` removes its copies".to_owned()
@@ -179,4 +195,22 @@ async fn remaining(service: &WholeService, label: &str) -> Result<Vec<String>, C
         );
     }
     Ok(left)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_wait_ends_only_for_replicas_that_cannot_finish_by_themselves() {
+        for (remedy, is_needed) in [("KeptFiles", true), ("Snapshot", true), ("Repair", false)] {
+            let mut status = Status::default();
+            let directory = serde_json::json!({"points": {"remedy": remedy}});
+            status.directory = serde_json::from_value(directory).unwrap();
+            assert_eq!(needs_administrator(&status), is_needed, "{remedy}");
+        }
+        let hopeless = |left: [&str; 2]| is_hopeless(&left.map(str::to_owned));
+        assert!(hopeless([SILENT, SILENT]) && hopeless(["copying the ledger", HALTED]));
+        assert!(!hopeless(["copying the ledger", SILENT]));
+    }
 }
