@@ -198,11 +198,20 @@ async fn strike(world: &mut World, fault: &Fault) {
     world.exercised.note(Event::OperationKill);
     if fault.targets == REPLICAS {
         world.service.kill_everything();
+        note_losses(world, fault);
         tokio::time::sleep(BREAK).await;
         world.spawn(&[]).await;
     } else {
         let part = [Part::Sidecar, Part::App][random.usize(..2)];
         world.signal(&fault.targets, part, Signal::SIGKILL);
+        note_losses(world, fault);
+    }
+}
+
+/// The kill may have destroyed the last holder of a write that an impolite app had not saved.
+fn note_losses(world: &mut World, fault: &Fault) {
+    if !world.setup.habits.is_empty() {
+        world.losses = world.losses_after(&fault.targets);
     }
 }
 
