@@ -31,8 +31,10 @@ impl Executor {
         let since = *self.copy_wanted_since.get_or_insert_with(Instant::now);
         if self.lifecycle.is_halted() {
             // Its kept files go into the backup instead.
-            let halted = Err("the app is halted".to_owned());
-            return drop(store.take_copy_request().map(|it| it.send(halted)));
+            if let Some(request) = store.take_copy_request() {
+                drop(request.send(Err("the app is halted".to_owned())));
+            }
+            return;
         }
         self.lifecycle.review_failed_writes().await;
         let (Some((instance, applied)), Held::Served(extent)) = (

@@ -46,7 +46,6 @@ impl Executor {
         let (mut measured, mut was_large) = (Instant::now(), false);
         let noted = log.begin(execution.sequence, self.history.last_certified())?;
         let mut outcomes = self.resumed(&execution, noted);
-        self.lifecycle.note_given(&execution, 0, &outcomes);
         if let Some(tentative) = &mut self.tentative {
             tentative.release(&execution);
         }
@@ -56,12 +55,7 @@ impl Executor {
                 self.disk.until_call_fits().await;
                 measured = Instant::now();
             }
-            // A durable app forgets its last response with the next call.
-            let certified = self.history.last_certified();
-            if self.lifecycle.app.kind() == StateKind::Durable && log.needs_sync(certified) {
-                self.blobs.sync()?;
-                log.sync(certified)?;
-            }
+            self.sync_if_durable(log)?;
             let (first, rest) = (outcomes.len(), &execution.items[outcomes.len()..]);
             let is_for_reader = self.lifecycle.app.is_for_reader(item);
             if !is_for_reader {
@@ -103,9 +97,19 @@ impl Executor {
         Ok(outcomes)
     }
 
+    /// A durable app forgets its last response with the next call.
+    fn sync_if_durable(&self, log: &mut OutcomeLog) -> io::Result<()> {
+        let certified = self.history.last_certified();
+        if self.lifecycle.app.kind() == StateKind::Durable && log.needs_sync(certified) {
+            self.blobs.sync()?;
+            log.sync(certified)?;
+        }
+        Ok(())
+    }
+
     /// What a killed process had noted for a batch. An answer is lost if its long content is, or if
     /// it is another item's: a batch that was certified meanwhile comes with its calls alone.
-    fn resumed(&self, execution: &Execution, noted: Vec<Outcome>) -> Vec<Outcome> {
+    fn resumed(&mut self, execution: &Execution, noted: Vec<Outcome>) -> Vec<Outcome> {
         let usable = |answer: &Answer, item: &ExecutionItem| {
             let leaf = ResponseLeaf::parse(&String::from_utf8_lossy(&answer.leaf));
             leaf.is_ok_and(|leaf| leaf.index == item.place.index)
@@ -124,6 +128,7 @@ impl Executor {
         if let Some(call) = items.find_map(ordinal) {
             self.lifecycle.differences().tell(Event::Voted(call));
         }
+        self.lifecycle.note_given(execution, 0, &outcomes);
         outcomes
     }
 

@@ -271,8 +271,7 @@ impl Replayer {
                 continue;
             };
             if replay.app.is_for_reader(item) {
-                let missed = differences::Event::Missed(ordinal);
-                self.snapshots.differences().tell(missed);
+                self.note_missed(ordinal);
                 (replay.passed)(ordinal);
                 self.pause_after(replay, item, ordinal).await?;
                 continue;
@@ -397,9 +396,7 @@ impl Replayer {
         remedy: Option<Remedy>,
     ) -> Result<(), ReplayError> {
         if let Some(call) = ordinal(finding.item) {
-            self.snapshots
-                .differences()
-                .tell(differences::Event::Missed(call));
+            self.note_missed(call);
         }
         let detail = match remedy {
             Some(Remedy::Void) => {
@@ -526,8 +523,7 @@ impl Replayer {
         self.planner.responded(instance, call.ordered.ordinal, now);
         if call.expected.is_some() {
             self.plan(|it| it.judge(&call.planned, Difference::Excused));
-            let missed = differences::Event::Missed(call.ordered.ordinal);
-            self.snapshots.differences().tell(missed);
+            self.note_missed(call.ordered.ordinal);
         }
     }
 
@@ -546,16 +542,10 @@ impl Replayer {
             let how = "has succeeded, although it had failed";
             return remedy.map_or(Ok(()), |_| self.found(health, item, how, remedy));
         }
-        let is_pending = call.ordered.batch.recorded.is_none() && is_write(item);
-        let given = self.uncertified.given(ordinal).filter(|_| is_pending);
+        let given = self.uncertified.must_repeat(call.ordered, answer);
         let given = given.as_ref().and_then(|it| Expected::of_answer(item, it));
-        let given = given.filter(|it| !it.is_failure());
-        if is_pending && given.is_none() {
-            let batch = call.ordered.batch.sequence;
-            (self.uncertified).note_unchecked(batch, ordinal, answer.clone());
-        }
-        let expected = call.expected.or(given.as_ref());
-        let Some(expected) = expected.filter(|it| !it.is_met_by(answer)) else {
+        let is_unmet = |expected: &&Expected<'_>| !expected.is_met_by(answer);
+        let Some(expected) = call.expected.or(given.as_ref()).filter(is_unmet) else {
             return Ok(());
         };
         if ordinal > self.owed && !self.planner.is_new_version() {
@@ -584,8 +574,7 @@ impl Replayer {
             && expected.is_admitted_by(answer)
             && !std::mem::replace(&mut self.has_admitted, true)
         {
-            let missed = differences::Event::Missed(ordinal);
-            self.snapshots.differences().tell(missed);
+            self.note_missed(ordinal);
             self.report_first(health, self.finding(item, &how).admitted(), true);
             return Ok(());
         }
@@ -607,6 +596,12 @@ impl Replayer {
             check::log(&finding.explained());
         }
         self.act_on(health, &finding, remedy)
+    }
+
+    /// Rule 90: the app has not given the certified response to this call.
+    fn note_missed(&self, call: u64) {
+        let missed = differences::Event::Missed(call);
+        self.snapshots.differences().tell(missed);
     }
 
     fn kind_of_difference(&self, call: OrderedCall<'_>, answer: &Answer) -> Difference {

@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, VecDeque};
 
 use byzantine_consensus::{Answer, Execution, Outcome, Sequence};
 
-use super::check::is_write;
+use super::check::{Expected, is_write};
+use crate::app::caller::OrderedCall;
 use crate::app::stamp::ordinal;
 
 /// Responses to the writes of uncertified batches. The core's window limits their number.
@@ -38,14 +39,27 @@ impl Uncertified {
         }
     }
 
-    /// The response that this replica has given to a write.
-    pub(super) fn given(&self, call: u64) -> Option<Answer> {
-        let found = self.given.binary_search_by_key(&call, |given| given.1);
-        Some(self.given[found.ok()?].2.clone())
-    }
-
-    pub(super) fn note_unchecked(&mut self, batch: Sequence, call: u64, replayed: Answer) {
-        self.unchecked.insert(call, (batch, replayed));
+    /// The response that the replay of an uncertified write must repeat. If this replica has given none,
+    /// or a 5xx, the `replayed` one is kept.
+    pub(super) fn must_repeat(
+        &mut self,
+        call: OrderedCall<'_>,
+        replayed: &Answer,
+    ) -> Option<Answer> {
+        if call.batch.recorded.is_some() || !is_write(call.item) {
+            return None;
+        }
+        let found = (self.given).binary_search_by_key(&call.ordinal, |given| given.1);
+        let given = found.ok().map(|index| self.given[index].2.clone());
+        let is_success = |given: &Answer| {
+            Expected::of_answer(call.item, given).is_some_and(|it| !it.is_failure())
+        };
+        let given = given.filter(is_success);
+        if given.is_none() {
+            let unchecked = (call.batch.sequence, replayed.clone());
+            self.unchecked.insert(call.ordinal, unchecked);
+        }
+        given
     }
 
     /// The first replayed response that waits for its certificate, with its batch and its call.

@@ -141,19 +141,7 @@ impl Source {
         let output = Encryptor::new(output, &recipients)?;
         let mut writer = Writer::new(output, copy.as_ref().map(|(record, _)| record))?;
         self.put_head(&mut writer, &chain, end.sequence)?;
-        let mut written = HashSet::new();
-        if let Some(snapshot) = snapshot {
-            snapshot.put(&mut writer, self.replica(), &mut written)?;
-        }
-        if let Some((store, (record, stored))) = self.snapshots.directories().zip(copy) {
-            put_chunks(
-                &mut writer,
-                &record,
-                (store, &stored),
-                self.replica(),
-                &mut written,
-            )?;
-        }
+        self.put_state(&mut writer, snapshot, copy)?;
         self.put_files(&mut writer, request)?;
         let mut logged = |sequence| progress(sequence, end.sequence);
         extent.first_bodies = self.put_log(&mut writer, &hold, (&chain, &end), &mut logged)?;
@@ -325,6 +313,24 @@ impl Source {
             writer.put(&Record::Proof(step.proof().to_text()))?;
         }
         Ok(())
+    }
+
+    fn put_state(
+        &self,
+        writer: &mut Writer<impl Write>,
+        snapshot: Option<Snapshot<'_>>,
+        copy: Option<(Record, Summary)>,
+    ) -> Result<()> {
+        let (replica, written) = (self.replica(), &mut HashSet::new());
+        if let Some(snapshot) = snapshot {
+            snapshot.put(writer, replica, written)?;
+        }
+        match self.snapshots.directories().zip(copy) {
+            Some((store, (record, stored))) => {
+                put_chunks(writer, &record, (store, &stored), replica, written)
+            }
+            None => Ok(()),
+        }
     }
 
     fn put_files(&self, writer: &mut Writer<impl Write>, request: &BackupRequest) -> Result<()> {
