@@ -102,7 +102,11 @@ impl Exchange {
             snapshots: Arc::clone(snapshots),
             replica,
             others: membership.ids().filter(|id| *id != replica).collect(),
-            reports: Reports::new(membership.order_quorum(), membership.weak_quorum()),
+            reports: Reports::new(
+                membership.n(),
+                membership.order_quorum(),
+                membership.weak_quorum(),
+            ),
             reported: None,
             comparisons: Comparisons::default(),
             fetch: None,

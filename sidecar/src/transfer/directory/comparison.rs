@@ -68,7 +68,7 @@ impl Comparisons {
         self.attempts = self.attempts.wrapping_add(1);
         let is_for_survey = store.retiming().open_at() == Some(own.point);
         let (peer, other) = if is_for_survey {
-            self.survey.next(store, reports, &own, &dissent)?
+            self.survey.next(store, reports, &own, (&dissent, now))?
         } else {
             dissent[self.attempts % dissent.len()]
         };

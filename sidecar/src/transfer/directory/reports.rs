@@ -16,6 +16,7 @@ const MAX_REPORTED: usize = 32;
 
 /// The latest report of each peer.
 pub(super) struct Reports {
+    pub(super) members: usize,
     pub(super) quorum: usize,
     pub(super) weak_quorum: usize,
     /// What follows from these reports and the own one, as of the last [`Reports::count`].
@@ -24,8 +25,9 @@ pub(super) struct Reports {
 }
 
 impl Reports {
-    pub(super) fn new(quorum: usize, weak_quorum: usize) -> Self {
+    pub(super) fn new(members: usize, quorum: usize, weak_quorum: usize) -> Self {
         Self {
+            members,
             quorum,
             weak_quorum,
             holdings: Holdings::default(),

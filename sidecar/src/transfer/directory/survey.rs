@@ -1,9 +1,11 @@
 //! Asks each peer with another snapshot in turn, to learn whether a quorum differs only in times.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use byzantine_proof::{Digest, ReplicaId};
-use byzantine_store::directory_snapshots::{DirectorySnapshots, OtherTimes, Summary};
+use byzantine_store::directory_snapshots::{DirectorySnapshots, OtherTimes, RestartPoint, Summary};
+use tokio::time::Instant;
 
 use super::reports::Reports;
 
@@ -11,12 +13,18 @@ use super::reports::Reports;
 /// choose different times, and need another round.
 const MAX_ROUNDS: usize = 8;
 
+/// How long the first round waits for members that have reported no snapshot at the point. If one
+/// reports during a round, two quorums can certify different times, and neither gets all members.
+const LATE_WAIT: Duration = Duration::from_secs(1);
+
 /// What the peers have in place of one local snapshot.
 #[derive(Default)]
 pub(super) struct Survey {
     /// The last call and the digest of that snapshot.
     own: Option<(u64, Digest)>,
     rounds: usize,
+    /// The point of the latest survey, and when that became due.
+    due: Option<(RestartPoint, Instant)>,
     /// The peers that were asked in this round, with their times if nothing else differs.
     asked: BTreeMap<ReplicaId, Option<OtherTimes>>,
 }
@@ -28,8 +36,14 @@ impl Survey {
         store: &DirectorySnapshots,
         reports: &Reports,
         own: &Summary,
-        dissent: &[(ReplicaId, &'a Summary)],
+        (dissent, now): (&[(ReplicaId, &'a Summary)], Instant),
     ) -> Option<(ReplicaId, &'a Summary)> {
+        self.due.take_if(|(point, _)| *point != own.point);
+        let (_, since) = *self.due.get_or_insert((own.point, now));
+        let heard = 1 + dissent.len() + reports.holders(own.digest()).count();
+        if heard < reports.members && now < since + LATE_WAIT {
+            return None;
+        }
         let subject = (own.point.ordinal, own.digest());
         match self.own.replace(subject) {
             Some(last) if last == subject => {}
