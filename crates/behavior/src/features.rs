@@ -159,6 +159,12 @@ features! {
     DatabaseReports: 9, Adoptable;
     /// A replay never carries out a write on which the app had failed, unless its kept files have that write.
     OmittedFailures: 9, Adoptable;
+    /// An outcall follows redirects through the relay, keeps its cookies and its exact URL, and waits for no long `Retry-After`.
+    FaithfulOutcalls: 9, Adoptable;
+    /// On a reused connection, a request that a known server refuses or drops affects no other.
+    KnownServers: 9, Adoptable;
+    /// A purge moves the journals of SQLite into their databases.
+    PurgedJournals: 9, Adoptable;
     /// The wall clock has microseconds.
     MicrosecondClock: 9, Library;
     /// Connections to other services fail, unless `spec.outbound.direct` is `Allow`.
@@ -169,6 +175,8 @@ features! {
     FreshTmp: 9, Library;
     /// Under `byz run`, repositories and files outside the project are read-only.
     ReadOnlyOutside: 9, Library;
+    /// Each upstream has a loopback address of its own, which `no_proxy` lists.
+    UpstreamHosts: 9, Library;
 }
 
 impl Feature {

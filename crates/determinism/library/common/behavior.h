@@ -32,3 +32,4 @@
 #define LOOPBACK_PORT 9 // The app's port is bound to the loopback address.
 #define FRESH_TMP 9 // In a pod, `/tmp` is empty at each start of the app's container.
 #define READ_ONLY_OUTSIDE 9 // Under `byz run`, repositories and files outside the project are read-only.
+#define UPSTREAM_HOSTS 9 // Each upstream has a loopback address of its own, which `no_proxy` lists.
