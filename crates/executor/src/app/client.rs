@@ -113,6 +113,16 @@ enum Earlier {
     Calls,
     /// The call before it.
     Turn(Turn),
+    /// The same, and the server has since read this request, or begun to respond.
+    Read(Turn),
+}
+
+impl Earlier {
+    const fn note_read(&mut self) {
+        if let Self::Turn(before) = *self {
+            *self = Self::Read(before);
+        }
+    }
 }
 
 struct Idle {
@@ -282,7 +292,8 @@ impl AppClient {
         let was_reused = matches!(earlier, Earlier::Calls);
         let failure = Box::pin(self.examine(failure, callee, was_reused)).await;
         match (earlier, turn) {
-            (Earlier::Turn(before), Some(turn)) => {
+            (Earlier::Read(_), _) if Box::pin(self.has_known_server()).await => Err(failure),
+            (Earlier::Turn(before) | Earlier::Read(before), Some(turn)) => {
                 Err(Box::pin(self.doubt(failure, before, turn)).await)
             }
             _ => Err(failure),
@@ -462,7 +473,8 @@ impl AppClient {
             let is_head = request.method() == Method::HEAD;
             let exchange = direct.exchange([fields, close, framing, body], is_head, limit);
             if let Some(plain) = exchange.await {
-                self.check_refusal(*earlier, plain.response.status, !plain.is_open)?;
+                let (status, closes) = (plain.response.status, !plain.is_open);
+                self.check_refusal(*earlier, status, closes).await?;
                 let is_open = plain.is_open && !last && ends_cleanly(&plain.response, is_head);
                 match connection {
                     Connection::Plain(it) if self.isolates_calls() => {
@@ -513,7 +525,9 @@ impl AppClient {
             let (mut sender, calls) = self.with_library(connection).await.map_err(unsent)?;
             match sender.try_send_request(request).await {
                 Ok(response) => {
-                    self.check_refusal(*earlier, response.status(), announces_close(&response))?;
+                    let (status, closes) = (response.status(), announces_close(&response));
+                    self.check_refusal(*earlier, status, closes).await?;
+                    earlier.note_read();
                     let is_stream = self.is_stream(&response);
                     let response = self.read_response(response, is_get, git, call).await?;
                     if let Some(ended) = shared
@@ -530,7 +544,11 @@ impl AppClient {
                     // Nothing was written: the app had closed the connection while it was idle.
                     (Some(message), Earlier::Calls) if !is_begun => request = message,
                     (message, _) => {
-                        if let (Some(ended), Earlier::Turn(_)) = (shared, earlier) {
+                        if let (Some(ended), Earlier::Turn(_)) = (shared, *earlier) {
+                            // A connection that is closed before its request is read gets a reset.
+                            if message.is_none() && ended.peer_addr().is_ok() {
+                                earlier.note_read();
+                            }
                             self.await_close(ended, None);
                         }
                         let failure = message.map_or(CallFailure::of as fn(_) -> _, |_| unsent);

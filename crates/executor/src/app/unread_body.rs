@@ -42,6 +42,9 @@ const KNOWN_REJECTIONS: [(&str, u64); 2] = [
     ),
 ];
 
+/// How hyper's response to it begins. hyper closes a connection unless it can discard the body at once.
+const HYPER: &str = "HTTP/1.1 400 Bad Request\r\nconnection: close\r\ncontent-length: 0\r\n";
+
 /// Whether any part of a body could be read as a request line. That names a version, or is the `GET`
 /// of HTTP/0.9. A handler may have read any prefix, and servers disagree on what white space is.
 pub(crate) fn may_hold_request(body: &[u8]) -> bool {
@@ -52,6 +55,21 @@ pub(crate) fn may_hold_request(body: &[u8]) -> bool {
 
 /// The longest unread body that the app's HTTP library discards, if that is known.
 pub(crate) async fn skipped_by_library(address: &str) -> Option<u64> {
+    let response = rejection(address).await?;
+    let known = KNOWN_REJECTIONS.iter().find(|(it, _)| *it == response);
+    known.map(|(_, bytes)| *bytes)
+}
+
+/// Whether the app's HTTP library is known to take no short body for a request, and to pass each request
+/// that it reads to a handler or refuse it.
+pub(crate) async fn is_known_server(address: &str) -> bool {
+    rejection(address).await.is_some_and(|response| {
+        response.starts_with(HYPER) || KNOWN_REJECTIONS.iter().any(|(it, _)| *it == response)
+    })
+}
+
+/// The response to [`INVALID_BYTE`].
+async fn rejection(address: &str) -> Option<String> {
     let rejection = async {
         let mut stream = connect(address).await?;
         stream.write_u8(INVALID_BYTE).await?;
@@ -60,10 +78,10 @@ pub(crate) async fn skipped_by_library(address: &str) -> Option<u64> {
         stream.take(MAX_BYTES).read_to_string(&mut response).await?;
         io::Result::Ok(response)
     };
-    let rejection = tokio::time::timeout(LATE_TIMEOUT, rejection).await;
-    let response = rejection.ok()?.ok()?;
-    let known = KNOWN_REJECTIONS.iter().find(|(it, _)| *it == response);
-    known.map(|(_, bytes)| *bytes)
+    tokio::time::timeout(LATE_TIMEOUT, rejection)
+        .await
+        .ok()?
+        .ok()
 }
 
 /// Whether it certainly does not, and goes on with the same connection.
@@ -121,6 +139,20 @@ mod tests {
         for body in ["", "POST /\r\n", r#"{"method": "GET", "url": "http://a/"}"#] {
             assert!(!may_hold_request(body.as_bytes()), "{body}");
         }
+    }
+
+    #[tokio::test]
+    async fn hyper_is_a_known_server() {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let serve = async {
+            let stream = hyper_util::rt::TokioIo::new(listener.accept().await.unwrap().0);
+            let respond = |_| async { io::Result::Ok(http::Response::new(String::new())) };
+            let http = hyper::server::conn::http1::Builder::new();
+            let connection = http.serve_connection(stream, hyper::service::service_fn(respond));
+            connection.await.unwrap_err();
+        };
+        assert!(tokio::join!(is_known_server(&address), serve).0);
     }
 
     #[test]

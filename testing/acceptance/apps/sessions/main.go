@@ -1,5 +1,6 @@
 // A counter whose responses show where their connections began: each has a random number that
 // was drawn for its connection, and its position on it. POST /panic counts, and then panics.
+// POST /reset counts, and then resets the connection, as a server does that closes it too early.
 package main
 
 import (
@@ -32,6 +33,13 @@ func main() {
 		own.Total = total.Add(1)
 		if request.URL.Path == "/panic" {
 			panic(http.ErrAbortHandler)
+		}
+		if request.URL.Path == "/reset" {
+			// A failure shows in the response.
+			connection, _, _ := http.NewResponseController(out).Hijack()
+			_ = connection.(*net.TCPConn).SetLinger(0)
+			_ = connection.Close()
+			return
 		}
 		// A client that has disconnected needs no response.
 		_ = json.NewEncoder(out).Encode(own)

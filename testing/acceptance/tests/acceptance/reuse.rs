@@ -6,6 +6,7 @@ use std::process::Command;
 use byzantine_harness::comeback::{caught_up, ledgers_are_equal};
 use byzantine_harness::installed::run;
 use byzantine_harness::programs::{byz, repository};
+use byzantine_harness::service::Part;
 use byzantine_harness::{Call, Launch, Service};
 use futures_util::future::join_all;
 use serde_json::json;
@@ -18,7 +19,7 @@ const MAX_ROUNDS: usize = 200;
 const ENDED: &str = "closed a connection without notice";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replicas_and_replays_share_the_same_connections_before_and_after_a_panic() {
+async fn replicas_and_replays_share_the_same_connections_before_and_after_a_reset() {
     let directory = tempfile::tempdir().unwrap();
     let program = directory.path().join("sessions");
     let mut go = Command::new("go");
@@ -28,23 +29,30 @@ async fn replicas_and_replays_share_the_same_connections_before_and_after_a_pani
     let options = ["--no-project", "--connections", "reuse"];
     let mut service = launch.with_options(&options).start().await;
 
-    let mut sent = 0;
-    while round(&service, &mut sent, false).await == 1 {}
+    let mut sent = Sent::default();
+    while round(&service, &mut sent, "/").await == 1 {}
+    // A request that Go refuses or drops costs only itself.
+    let apps = || Vec::from_iter(service.replicas().map(|it| service.pid(it, Part::App)));
+    let before = apps();
+    for target in ["/%zz", "/panic"].repeat(4) {
+        while round(&service, &mut sent, target).await == 1 {}
+    }
+    assert_eq!(apps(), before);
     service.kill_everything();
     service.start().await;
     while !status(&service).contains(ENDED) {
-        round(&service, &mut sent, true).await;
+        round(&service, &mut sent, "/reset").await;
     }
-    assert_eq!(round(&service, &mut sent, true).await, 1);
+    assert_eq!(round(&service, &mut sent, "/reset").await, 1);
 
     service.kill_everything();
     service.start().await;
-    assert_eq!(round(&service, &mut sent, false).await, 1);
+    assert_eq!(round(&service, &mut sent, "/").await, 1);
     assert!(status(&service).contains(ENDED));
     let last = Call::post("/", &json!({}), "last");
     assert_eq!(
         service.client().call(&last, 0).await.json()["total"],
-        sent + 1
+        sent.handled + 1
     );
     for replica in service.replicas() {
         caught_up(&mut service, replica).await;
@@ -73,21 +81,31 @@ async fn replicas_and_replays_share_the_same_connections_before_and_after_a_pani
     );
 }
 
-/// Sends requests at once, and returns the most calls that one connection has carried.
-async fn round(service: &Service, sent: &mut usize, panics: bool) -> u64 {
-    assert!(*sent < MAX_ROUNDS * CLIENTS, "no connection was reused");
+#[derive(Default)]
+struct Sent {
+    all: usize,
+    /// Those that have reached a handler.
+    handled: usize,
+}
+
+/// Sends requests at once, every eighth to `odd`, and returns the most calls that one connection has carried.
+async fn round(service: &Service, sent: &mut Sent, odd: &str) -> u64 {
+    assert!(sent.all < MAX_ROUNDS * CLIENTS, "no connection was reused");
     let client = &service.client();
-    let calls = (*sent..*sent + CLIENTS).map(|number| async move {
-        let (target, status) = match number % 8 {
-            5 if panics => ("/panic", 502),
-            _ => ("/", 200),
+    let calls = (sent.all..sent.all + CLIENTS).map(|number| async move {
+        let target = if number % 8 == 5 { odd } else { "/" };
+        let status = match target {
+            "/" => 200,
+            "/%zz" => 400,
+            _ => 502,
         };
         let call = Call::post(target, &json!({}), format!("call-{number}"));
         let response = client.call(&call, number).await;
-        assert_eq!(response.status(), status, "{}", response.json());
-        response.json()["position"].as_u64()
+        assert_eq!(response.status(), status, "{target}");
+        (status == 200).then(|| response.json()["position"].as_u64())?
     });
-    *sent += CLIENTS;
+    sent.all += CLIENTS;
+    sent.handled += CLIENTS - usize::from(odd == "/%zz") * CLIENTS / 8;
     join_all(calls)
         .await
         .into_iter()

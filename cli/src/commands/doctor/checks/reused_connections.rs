@@ -36,6 +36,10 @@ const UNKNOWN: &str = "the server is not recognized as Go's net/http or hyper, s
 const RISK: &str = "Only these requests were checked. If a handler takes over the connection, or \
     surplus bytes arrive late, those bytes can be certified as the next response";
 
+/// Go never renews a connection's context, and nothing outside the process shows that it has ended.
+const GO_RISK: &str = ". If a handler outlasts a read deadline, from SetReadDeadline or ReadTimeout, \
+    other clients' requests on its connection get a cancelled context";
+
 /// What the doctor says about `spec.app.connections: Reuse`.
 #[derive(Debug, Clone)]
 pub(crate) enum Reuse {
@@ -77,8 +81,13 @@ impl Reuse {
     pub(crate) fn reason(&self) -> String {
         match self {
             Self::Advised(server) => format!(
-                "the server is {}, which frames its responses itself. {RISK}",
-                server.name()
+                "the server is {}, which frames its responses itself. {RISK}{}",
+                server.name(),
+                if matches!(server, Server::Go) {
+                    GO_RISK
+                } else {
+                    ""
+                }
             ),
             Self::NotAdvised(why) => why.clone(),
         }

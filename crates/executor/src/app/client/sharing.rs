@@ -1,6 +1,7 @@
 //! Passes a connection from one call to the next or closes it, and notices a server that breaks its
 //! declaration of `connections: Reuse`. `reuse.rs` holds the state.
 
+use byzantine_behavior::Feature;
 use http::StatusCode;
 use tokio::io::AsyncRead;
 use tokio::time::Instant;
@@ -11,6 +12,7 @@ use crate::app::instance::{Callee, Instance};
 use crate::app::plain_connection::PlainConnection;
 use crate::app::reuse::{Kept, Turn};
 use crate::app::stream::Unread;
+use crate::app::unread_body::is_known_server;
 
 impl AppClient {
     /// Ends the reuse if it may have caused this failure of a running app. Nothing shows whether the
@@ -33,19 +35,27 @@ impl AppClient {
 
     /// Fails if a response may be that of a server which has taken the unread body of the call before
     /// for the beginning of this request.
-    pub(super) fn check_refusal(
+    pub(super) async fn check_refusal(
         &self,
         earlier: Earlier,
         status: StatusCode,
         closes: bool,
     ) -> Result<(), CallFailure> {
         match (earlier, status.as_u16()) {
-            (Earlier::Turn(before), 400 | 501 | 505) if before.has_body && closes => {
+            (Earlier::Turn(before), 400 | 501 | 505)
+                if before.has_body && closes && !Box::pin(self.has_known_server()).await =>
+            {
                 self.reuse.note_unread_body(before);
                 Err(CallFailure::OnReuse)
             }
             _ => Ok(()),
         }
+    }
+
+    /// Whether a request that the server has read ends as it would on a connection of its own. A client
+    /// could otherwise have every app rebuilt, with a request that the server refuses or drops.
+    pub(super) async fn has_known_server(&self) -> bool {
+        self.behavior().has(Feature::KnownServers) && is_known_server(&self.address).await
     }
 
     /// The connection of the call before this one, if it is to be reused and still can be.
