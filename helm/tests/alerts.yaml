@@ -606,6 +606,15 @@ tests:
               description: All requests fail. The service's Ready condition has the cause.
               runbook_url: https://byzantine.dev/docs/runbook#byzantineservicedown
 
+  - name: an old failure of an outcall returns after a gap in the scrapes
+    interval: 1m
+    input_series:
+      - {series: 'byzantine_fault_tolerance{namespace="n", byzantine_dev_service="w", pod="w-0-0"}', values: 1x40 _x8 1x30}
+      - {series: 'byzantine_outcalls_total{namespace="n", byzantine_dev_service="w", pod="w-0-0", upstream="pay", outcome="timed_out"}', values: 1x40 _x8 1x30}
+      - {series: 'byzantine_outcalls_total{namespace="n", byzantine_dev_service="w", pod="w-1-0", upstream="pay", outcome="timed_out"}', values: 1x40 _x8 1x30}
+    alert_rule_test:
+      - {eval_time: 57m, alertname: ByzantineOutcallsFailing, exp_alerts: []}
+
   - name: one replica alone reports failed outcalls, then a first one times out, and later the relay is gone
     interval: 1m
     input_series:

@@ -201,11 +201,12 @@ groups:
           runbook_url: https://byzantine.dev/docs/runbook#byzantineresponsesdiffer
       - alert: ByzantineOutcallsFailing
         # More than f replicas must report it. A new series has no increase yet, so its first value
-        # counts instead.
+        # counts instead. One that returns after a gap in the scrapes is not new.
         expr: |
           count by (namespace, byzantine_dev_service, upstream, outcome) (
             increase(byzantine_outcalls_total{outcome!="responded"}[10m]) > 0
-            or (byzantine_outcalls_total{outcome!="responded"} > 0 unless byzantine_outcalls_total offset 10m))
+            or (byzantine_outcalls_total{outcome!="responded"} > 0
+              unless last_over_time(byzantine_outcalls_total[1d] offset 10m)))
           > on (namespace, byzantine_dev_service) group_left
             quantile by (namespace, byzantine_dev_service) (0.5, byzantine_fault_tolerance)
         labels: {severity: warning}
