@@ -55,6 +55,7 @@ mod handover;
 mod hashes;
 mod hot_journals;
 mod interval;
+mod journals;
 mod kept;
 mod listing;
 mod logs;
@@ -107,6 +108,7 @@ pub use exclude::Exclude;
 pub use explanation::Explanation;
 pub use export::BackupCopy;
 use failed_writes::FailedWrites;
+pub use handover::Erasure;
 pub use hot_journals::hot_journal;
 use kept::Copies;
 pub use kept::{Ended, Kept};
@@ -235,7 +237,8 @@ impl DirectorySnapshots {
     ) -> Result<Summary, SnapshotError> {
         let mut roots = lock(&self.roots);
         let captured = roots.prepare(false).and_then(|()| {
-            let captured = self.capture_roots(&mut roots, point, shutdown, true);
+            let stored = self.store_roots(&mut roots, point, true);
+            let captured = stored.and_then(|summary| self.offer_own(summary, shutdown));
             roots.finish();
             captured
         });
@@ -524,15 +527,8 @@ impl DirectorySnapshots {
         Ok(())
     }
 
-    /// With `normalize`, the roots are left as a restore would leave them.
-    fn capture_roots(
-        &self,
-        roots: &mut Roots,
-        point: RestartPoint,
-        shutdown: Shutdown,
-        normalize: bool,
-    ) -> Result<Summary, SnapshotError> {
-        let summary = self.store_roots(roots, point, normalize)?;
+    /// Adds a snapshot that this replica has taken to the catalog.
+    fn offer_own(&self, summary: Summary, shutdown: Shutdown) -> Result<Summary, SnapshotError> {
         let offer = Offer {
             summary: summary.clone(),
             certified: false,
@@ -542,7 +538,8 @@ impl DirectorySnapshots {
         Ok(summary)
     }
 
-    /// Makes the listing and its content durable, without a record.
+    /// Makes the listing and its content durable, without a record. With `normalize`, the roots are left as
+    /// a restore would leave them.
     fn store_roots(
         &self,
         roots: &mut Roots,

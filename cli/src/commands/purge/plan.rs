@@ -1,5 +1,6 @@
 //! What a purge would do, and what speaks against one.
 
+use byzantine_behavior::Feature;
 use byzantine_status::Status;
 use byzantine_switch::Hold;
 
@@ -18,14 +19,20 @@ No audit can replay the earlier requests from the replicas any more.";
 
 const UNREACHED: &str = "\
 It cannot reach:
-  what the app's files still hold, such as the free pages of a database before VACUUM
-  backups, exports and archives, and what the app and the sidecars have printed to their logs
+  what the app's files still hold, such as the free pages of a database before VACUUM, or the journal of an encrypted one
+  backups, exports and archives
+  what the app, the sidecars and the relay have printed to their logs, which can include paths
   the times, sizes and hashes in the ledger, and the names of the deleted files that the app started from
   the data files in your project or on an adopted volume, which the replicas no longer need
-  the manifest
+  the manifest, and on Kubernetes what the API server has kept of spec.exec
   the replicas' copies of project files that state.exclude or state.logs names
   the disk's own copies, such as freed blocks and volume snapshots
   whatever a faulty replica has kept";
+
+const LOGS: &str = "app.log*, sidecar.log* and relay.log*";
+
+const KEPT_JOURNALS: &str = "Until the service has behavior version 9, the journals of SQLite keep \
+    deleted rows too. `byz status` says what delays that version.";
 
 type Statuses = [(usize, Option<Status>)];
 
@@ -45,7 +52,7 @@ pub(super) fn check(statuses: &Statuses, words: &str) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Refuses what the settings of `byz run` rule out, and names its archive.
+/// Refuses what the settings of `byz run` rule out, and names its logs and its archive.
 pub(super) fn check_local(replicas: &Replicas) -> Result<Vec<String>, CliError> {
     let files = replicas.directory.iter().flat_map(|directory| {
         let replica = |it| byzantine_cli_base::files::paths::ReplicaDirectory::of(directory, it);
@@ -72,7 +79,13 @@ pub(super) fn check_local(replicas: &Replicas) -> Result<Vec<String>, CliError> 
             it.display()
         )
     };
-    Ok(archive.map(line).collect())
+    let logs = replicas.directory.iter().map(|it| {
+        format!(
+            "The logs are the files in {} with the names {LOGS}.",
+            it.display()
+        )
+    });
+    Ok(logs.chain(archive.map(line)).collect())
 }
 
 /// `places` are sentences about this service's own archive and volumes.
@@ -81,8 +94,14 @@ pub(super) fn text(statuses: &Statuses, places: &[String]) -> String {
     let silent = silent.map(|(it, _)| {
         format!("Replica {it} does not respond. It purges once it has loaded the snapshot.")
     });
-    let parts = [REMOVED, UNREACHED].map(str::to_owned).into_iter();
+    let mut versions = statuses
+        .iter()
+        .filter_map(|(_, it)| Some(it.as_ref()?.behavior));
+    let keeps_journals = versions.any(|it| !Feature::PurgedJournals.is_in(it));
+    let parts = [REMOVED, UNREACHED].into_iter();
     parts
+        .chain(keeps_journals.then_some(KEPT_JOURNALS))
+        .map(str::to_owned)
         .chain(places.iter().cloned())
         .chain(silent)
         .collect::<Vec<_>>()

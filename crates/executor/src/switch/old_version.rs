@@ -9,7 +9,7 @@ use byzantine_base::runtime::tasks::run_blocking;
 use byzantine_behavior::Feature;
 use byzantine_config::Operation;
 use byzantine_proof::{Digest, Handover, Switch};
-use byzantine_store::directory_snapshots::RestartPoint;
+use byzantine_store::directory_snapshots::{Erasure, RestartPoint};
 use byzantine_store::snapshots::Snapshots;
 use tokio::time::Instant;
 
@@ -193,8 +193,13 @@ impl Executor {
         // Rule 95: in a pod, the base is adopted data, which the version after a purge does not
         // get. The snapshot must then contain all files.
         let is_in_pod = self.switching.config.enrolment.is_some();
-        let is_whole = is_in_pod && Operation::of_label(&switch.version) == Some(Operation::Purge);
-        let taken = self.snapshot(instance, point, is_whole).await;
+        let is_purge = Operation::of_label(&switch.version) == Some(Operation::Purge);
+        let chain = self.switching.roles.chain();
+        let erasure = Erasure {
+            is_whole: is_purge && is_in_pod,
+            empties_journals: is_purge && chain.current().http().has(Feature::PurgedJournals),
+        };
+        let taken = self.snapshot(instance, point, erasure).await;
         taken.map_err(|why| format!("The old version gave no snapshot: {why}."))
     }
 
@@ -202,7 +207,7 @@ impl Executor {
         &self,
         instance: &Instance,
         point: RestartPoint,
-        is_whole: bool,
+        erasure: Erasure,
     ) -> Result<Digest, String> {
         let store = self.handover()?;
         store.clear();
@@ -212,10 +217,10 @@ impl Executor {
         };
         let export = move || {
             let mut attempts =
-                (1..EXPORT_ATTEMPTS).map(|_| directories.export_with(point, is_whole));
+                (1..EXPORT_ATTEMPTS).map(|_| directories.export_with(point, erasure));
             attempts
                 .find(Result::is_ok)
-                .unwrap_or_else(|| directories.export_with(point, is_whole))
+                .unwrap_or_else(|| directories.export_with(point, erasure))
         };
         let summary = run_blocking(export)
             .await

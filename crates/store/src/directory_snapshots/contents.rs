@@ -125,7 +125,7 @@ impl DirectorySnapshots {
 }
 
 /// The database of which `path` is the write-ahead log or the rollback journal.
-fn database_of(path: &[u8]) -> Option<&[u8]> {
+pub(super) fn database_of(path: &[u8]) -> Option<&[u8]> {
     path.strip_suffix(b"-wal")
         .or_else(|| path.strip_suffix(b"-journal"))
 }

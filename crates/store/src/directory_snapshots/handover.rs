@@ -13,27 +13,40 @@ use super::{
     intact_chunk,
 };
 
+/// Rule 95: what the snapshot of a purge does besides copying. The default does nothing.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Erasure {
+    /// It also has the unchanged files of the bases.
+    pub is_whole: bool,
+    /// The journals of `SQLite` are empty in it, and their content is in the databases.
+    pub empties_journals: bool,
+}
+
 impl DirectorySnapshots {
     /// Takes a snapshot, and leaves the roots as they are. The app may be running, so this fails if
     /// a file changes meanwhile, and no hash is remembered.
     pub fn export(&self, point: RestartPoint) -> Result<Summary, SnapshotError> {
-        self.export_with(point, false)
+        self.export_with(point, Erasure::default())
     }
 
-    /// Like `export`. A snapshot that `is_whole` also has the unchanged files of the bases.
+    /// Like `export`, also for a purge.
     pub fn export_with(
         &self,
         point: RestartPoint,
-        is_whole: bool,
+        erasure: Erasure,
     ) -> Result<Summary, SnapshotError> {
         let mut roots = lock(&self.roots);
         roots.prepare(false)?;
-        if is_whole {
+        if erasure.is_whole {
             roots.list_bases();
         }
         roots.forget();
         self.has_garbage.store(true, Ordering::Relaxed);
-        self.capture_roots(&mut roots, point, Shutdown::Clean, false)
+        let mut summary = self.store_roots(&mut roots, point, false)?;
+        if erasure.empties_journals {
+            summary = self.without_journals(&summary, &roots.bases())?;
+        }
+        self.offer_own(summary, Shutdown::Clean)
     }
 
     /// Shares new chunks with the stores in these directories, which need not exist yet.
