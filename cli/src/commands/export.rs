@@ -26,6 +26,9 @@ use crate::service::projects;
 use crate::service::target::{Replicas, ServiceArguments};
 use crate::signals::Interruptions;
 
+/// The exit code for files that may lack a write from before the command.
+const OUT_OF_DATE: u8 = 4;
+
 /// Arguments of `byz export`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -38,7 +41,9 @@ For an app with a snapshotPath, it writes the newest such snapshot to DIR/snapsh
 With --backup, it verifies the backup in a temporary directory, as `byz verify-backup` does, and trusts
 the replica that made it.
 
-Exit codes: 0 exported; 1 nothing was exported; 2 usage error; 3 the service or a file was not found.
+Exit codes: 0 the files have every write from before the command, or --no-snapshot was given;
+1 nothing was exported; 2 usage error; 3 the service or a file was not found; 4 files were exported,
+but may lack such a write.
 
 Examples:
   byz export ../wallet-data
@@ -51,7 +56,7 @@ pub(crate) struct ExportArguments {
     directory: PathBuf,
     #[command(flatten)]
     service: ServiceArguments,
-    /// Take no snapshot, and so do not restart the app
+    /// Take no snapshot, and so do not restart the app, and accept files that lack later writes
     #[arg(long)]
     no_snapshot: bool,
     /// How long to wait for the snapshot before an earlier one is used
@@ -89,19 +94,55 @@ pub(crate) async fn execute(arguments: ExportArguments) -> Result<ExitCode, CliE
         None => Sources::of_service(&arguments.service).await?,
     };
     let mut interruptions = Interruptions::catch()?;
-    let report = interruptions.guard(export(&arguments, &sources)).await?;
+    let (report, snapshot) = interruptions.guard(export(&arguments, &sources)).await?;
     report.print(arguments.output);
-    Ok(ExitCode::SUCCESS)
+    let goal = snapshot.as_ref().and_then(|it| it.as_ref().ok());
+    if arguments.no_snapshot || report.is_current(goal.copied()) {
+        return Ok(ExitCode::SUCCESS);
+    }
+    output::complain(&out_of_date(snapshot, &sources));
+    Ok(ExitCode::from(OUT_OF_DATE))
 }
 
-async fn export(arguments: &ExportArguments, sources: &Sources) -> Result<Report, CliError> {
-    if sources.takes_snapshots
-        && !arguments.no_snapshot
-        && let Err(error) = take_snapshot(arguments).await
-    {
-        output::warn(format_args!(
-            "no new snapshot was taken, so an earlier one is exported: {error}"
-        ));
+/// What the request for a snapshot has given, if there was one: its last call, or why there is none.
+type Snapshot = Option<Result<u64, CliError>>;
+
+fn out_of_date(snapshot: Snapshot, sources: &Sources) -> CliError {
+    const WHAT: &str = "the exported files may be out of date";
+    let (why, next) = match snapshot {
+        Some(Err(error)) => {
+            let error = error.to_string();
+            let parts = error.split_once("\n  next: ");
+            let (why, next) = parts.unwrap_or((&error, "see `byz status`"));
+            return failure(
+                format_args!("{WHAT}, because no snapshot was taken: {why}"),
+                next,
+            );
+        }
+        Some(Ok(_)) => (
+            "too few replicas have offered the new snapshot",
+            "see `byz status`, and export again",
+        ),
+        None if sources.is_backup => (
+            "the backup's newest snapshot is older than its log",
+            "run `byz snapshot` before a backup, or restore this one and export the service",
+        ),
+        None => (
+            "only a running Directory app takes a snapshot on request",
+            "export again once the service runs and has a newer snapshot",
+        ),
+    };
+    let next = format_args!("{next}; or accept earlier files with --no-snapshot");
+    failure(format_args!("{WHAT}: {why}"), next)
+}
+
+async fn export(
+    arguments: &ExportArguments,
+    sources: &Sources,
+) -> Result<(Report, Snapshot), CliError> {
+    let mut snapshot = None;
+    if sources.takes_snapshots && !arguments.no_snapshot {
+        snapshot = Some(take_snapshot(arguments).await);
     }
     let agreed = Agreement::reach(sources).await?;
     let listing = fetch_listing(sources, &agreed).await?;
@@ -127,7 +168,7 @@ async fn export(arguments: &ExportArguments, sources: &Sources) -> Result<Report
     })
     .await?;
     destination.finish()?;
-    Ok(report)
+    Ok((report, snapshot))
 }
 
 async fn take_snapshot(arguments: &ExportArguments) -> Result<u64, CliError> {

@@ -75,6 +75,12 @@ impl Report {
         }
     }
 
+    /// Whether the files have every write so far, or those up to the call `goal`. Before its first
+    /// snapshot, they lack what the app has written as it started.
+    pub(super) fn is_current(&self, goal: Option<u64>) -> bool {
+        self.call > 0 && (self.later_writes == Some(0) || goal.is_some_and(|it| it <= self.call))
+    }
+
     pub(super) fn print(&self, format: OutputFormat) {
         if !self.differing.is_empty() {
             output::warn(format_args!(
@@ -88,16 +94,6 @@ impl Report {
                  point them into the export before you run the app there",
                 output::summary(&self.absolute_links)
             ));
-        }
-        if self.call == 0 || self.later_writes != Some(0) {
-            let next = match self.trusted {
-                Some(_) => "run `byz snapshot` before the backup",
-                None => {
-                    "stop the writes, and export the running service without --no-snapshot; \
-                         it must have had a request"
-                }
-            };
-            output::note(format_args!("for the latest files, {next}"));
         }
         if format == OutputFormat::Json {
             return output::print_json(self);

@@ -149,8 +149,9 @@ async fn an_export_has_the_files_of_the_app_and_counts_later_writes() {
         &*request,
         "replica 2 is trusted",
         "lack 2 later writes in the backup",
+        "run `byz snapshot` before a backup",
     ];
-    says(&export_backup(&service, "saved", &backup), 0, &texts);
+    says(&export_backup(&service, "saved", &backup), 4, &texts);
     has_files(&place(&service, "saved"), &project, 3);
 
     service.pause(0);
@@ -192,7 +193,7 @@ async fn false_files_of_a_replica_are_not_exported() {
     // Four writes, and the requests for two snapshots.
     forge_snapshot(&service, 0, 6);
     forge_snapshot(&service, 0, 7);
-    let stopped = report(&service, "stopped", &[]);
+    let stopped = report(&service, "stopped", &["--no-snapshot"]);
     // Replica 0 claims a later call, and nothing shows that it is the faulty one.
     assert_eq!(
         (&stopped["call"], &stopped["laterWrites"]),
@@ -206,7 +207,7 @@ async fn false_files_of_a_replica_are_not_exported() {
     touched.set_modified(std::time::UNIX_EPOCH).unwrap();
     says(
         &export(&service, "two", &[]),
-        0,
+        4,
         &["agreed by replicas 1, 2", "without times"],
     );
     has_files(&place(&service, "two"), &project, 4);
@@ -249,13 +250,10 @@ async fn a_pod_that_sends_other_bytes_than_it_described_is_passed_over() {
     byz.arg("export").arg(place(&service, "pods"));
     let ran = byz.args(["tally", "-n", "shop"]).output().unwrap();
     let errors = String::from_utf8_lossy(&ran.stderr);
+    // No snapshot can be requested through this `kubectl`, but no write has followed the last one.
     assert!(ran.status.success(), "{errors}");
-    for text in [
-        "no new snapshot was taken",
-        "replica 0: it has sent other bytes",
-    ] {
-        assert!(errors.contains(text), "{errors}");
-    }
+    let reported = errors.contains("replica 0: it has sent other bytes");
+    assert!(reported, "{errors}");
     has_files(&place(&service, "pods"), &project, 2);
 }
 
@@ -291,7 +289,9 @@ async fn the_export_of_an_app_with_a_snapshot_path_is_its_snapshot() {
         &["no snapshot of the app yet"],
     );
     write(&mut service, 0..131).await;
-    let exported = report(&service, "out", &[]);
+    let texts = ["may be out of date", "--no-snapshot"];
+    says(&export(&service, "unasked", &[]), 4, &texts);
+    let exported = report(&service, "out", &["--no-snapshot"]);
     let snapshot = fs::read(place(&service, "out/snapshot")).unwrap();
     let count = serde_json::from_slice::<Value>(&snapshot).unwrap()["count"].clone();
     assert_eq!(exported["call"], count);
