@@ -111,6 +111,15 @@ impl<E: CommandError> From<E> for CliError {
 #[cfg(target_os = "linux")]
 impl CommandError for byzantine_migration::MigrationError {}
 #[cfg(target_os = "linux")]
+impl CommandError for byzantine_host::credential::CredentialError {
+    fn exit_code(&self) -> u8 {
+        match self {
+            Self::File(error) => error.exit_code(),
+            Self::Invalid { .. } => 2,
+        }
+    }
+}
+#[cfg(target_os = "linux")]
 impl CommandError for byzantine_base::error::SidecarError {}
 #[cfg(target_os = "linux")]
 impl CommandError for byzantine_maintenance::backup::BackupError {}

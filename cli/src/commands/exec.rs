@@ -66,6 +66,9 @@ pub(crate) struct ExecArguments {
 
 pub(crate) async fn execute(arguments: ExecArguments) -> Result<ExitCode, CliError> {
     let replicas = arguments.service.replicas().await?;
+    if arguments.service.name.is_some() {
+        arguments.service.kubectl.note_place().await;
+    }
     let command = if arguments.last {
         None
     } else {
@@ -130,7 +133,15 @@ async fn locally(
 async fn command(words: &[String]) -> Result<Command, CliError> {
     let mut salt = [0; 16];
     getrandom::fill(&mut salt).expect("every supported system has random bytes");
-    let command = Command::new(words.to_vec(), input().await?, hex::encode(salt));
+    let input = input().await?;
+    if !input.is_empty() {
+        output::note(format_args!(
+            "the command gets all of standard input, {}; in a loop that reads it too, add \
+             `< /dev/null`",
+            output::counted(input.len() as u64, "byte", "bytes")
+        ));
+    }
+    let command = Command::new(words.to_vec(), input, hex::encode(salt));
     command.map_err(|error| CliError::Usage {
         problem: error.to_string(),
         next: match error {

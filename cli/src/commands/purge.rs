@@ -58,6 +58,9 @@ pub(crate) struct PurgeArguments {
 
 pub(crate) async fn execute(arguments: PurgeArguments) -> Result<ExitCode, CliError> {
     let (service, replicas) = (&arguments.service, arguments.service.replicas().await?);
+    if arguments.service.name.is_some() {
+        arguments.service.kubectl.note_place().await;
+    }
     let statuses = replicas.ask::<Status>("/status").await;
     let statuses = statuses.map_err(|attempts| ServiceError::NoReplica { attempts })?;
     let numbered: Vec<_> = replicas.numbers().zip(statuses).collect();

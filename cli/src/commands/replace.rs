@@ -15,9 +15,7 @@ use serde_json::Value;
 
 use crate::error::CliError;
 use crate::kubernetes::kubectl::resource::{resource_name, stale_for};
-use crate::kubernetes::kubectl::{
-    Kubectl, REQUEST_TIMEOUT, RESOURCE, failure, has_condition, items, name_of,
-};
+use crate::kubernetes::kubectl::{Kubectl, RESOURCE, failure, has_condition, items, name_of};
 use crate::signals;
 
 const POLL: Duration = Duration::from_secs(1);
@@ -59,7 +57,7 @@ pub(crate) async fn execute(arguments: ReplaceArguments) -> Result<ExitCode, Cli
     signals::exit_with_kubectl()?;
     let (name, ordinal) = (&arguments.name, arguments.ordinal);
     let resource = arguments.read().await?;
-    arguments.kubectl.note_namespace(name);
+    arguments.kubectl.note_place().await;
     if resource["status"]["checkedAt"].is_null() {
         output::warn(
             "the operator or its CRD is older than this byz; upgrade it if nothing happens",
@@ -170,9 +168,11 @@ impl ReplaceArguments {
     async fn edit(&self, request: &Request, mut resource: Value) -> Result<(), CliError> {
         let mut attempts = 1..ATTEMPTS;
         loop {
-            let patch = format!("--patch={}", request.patch(&resource));
-            let words = ["patch", RESOURCE, &self.name, "--type=merge", &patch];
-            match self.kubectl.run_within(&words, REQUEST_TIMEOUT).await {
+            match self
+                .kubectl
+                .edit(&self.name, &request.patch(&resource))
+                .await
+            {
                 Ok(_) => return Ok(()),
                 Err(error) if error.cause().contains("(Conflict)") && attempts.next().is_some() => {
                 }

@@ -51,9 +51,7 @@ pub(crate) struct VoidArguments {
 
 pub(crate) async fn execute(arguments: VoidArguments) -> Result<ExitCode, CliError> {
     let (request, replicas) = (arguments.request, Replicas::find(&arguments.service).await?);
-    if let Some(name) = &arguments.service.name {
-        arguments.service.kubectl.note_namespace(name);
-    }
+    replicas.note_place().await;
     let statuses = ask(&replicas).await?;
     if is_void(&statuses, request) {
         output::print(format_args!("request {request} is already void"));

@@ -1,5 +1,6 @@
 //! The one way in which commands reach Kubernetes: by running `kubectl`, on any platform.
 
+mod editing;
 mod forward;
 mod process;
 pub(crate) mod resource;
@@ -11,6 +12,7 @@ use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
 use std::process::{Output, Stdio};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use byzantine_proof::Configuration;
@@ -18,6 +20,7 @@ pub(crate) use byzantine_resource::names::{
     REPLICA_LABEL, SERVICE_LABEL, STOPPED_ANNOTATION as STOPPED,
 };
 use clap::{Arg, Args};
+pub(crate) use editing::patch_between;
 pub(crate) use forward::Forward;
 pub(crate) use process::{Process, end_all, exit};
 use scope::Scope;
@@ -60,6 +63,9 @@ pub(crate) struct Kubectl {
     kubeconfig: Option<PathBuf>,
     #[arg(skip)]
     scope: Arc<OnceCell<Scope>>,
+    /// Whether the user has been told the namespace and the context.
+    #[arg(skip)]
+    is_noted: Arc<AtomicBool>,
 }
 
 /// Why `kubectl` gave no result.

@@ -7,14 +7,14 @@ use std::time::{Duration, Instant};
 
 use byzantine_cli_base::output;
 use byzantine_config::Command;
-use byzantine_resource::{API_VERSION, Exec, Purge};
+use byzantine_resource::{Exec, Purge};
 use byzantine_switch::{Attempt, Hold, Stage};
 use serde_json::{Value, json};
-use tokio::io::AsyncWriteExt as _;
 use view::{Edit, Progress, View};
 
 use super::kubectl::{
-    Kubectl, KubectlError, REPLICA_LABEL, RESOURCE, SERVICE_LABEL, failure, name_of, resource,
+    Kubectl, KubectlError, REPLICA_LABEL, RESOURCE, SERVICE_LABEL, failure, name_of, patch_between,
+    resource,
 };
 use crate::error::CliError;
 
@@ -139,18 +139,36 @@ impl Service<'_> {
                 }
                 Progress::Working(step) if steps.is_stuck(&step) => return Err(stuck(&step)),
                 Progress::Working(_) => {}
-                Progress::AtRest => match self.write(&edit.place(resource)?).await {
+                Progress::AtRest => match self.set(edit, &resource).await? {
                     Ok(placed) => return Ok(placed),
                     Err(error) if is_conflict(&error) && attempts.next().is_some() => {}
-                    Err(error) if error.cause().contains("unknown field") => {
-                        let why = format!("the cluster's CRD has no field {}", edit.path());
-                        return Err(failure(why, "apply the CRD of the operator's release"));
-                    }
                     Err(error) => return Err(error.into()),
                 },
             }
             tokio::time::sleep(POLL).await;
         }
+    }
+
+    /// The API server drops a field that its CRD lacks, and the image must not start without the command.
+    async fn set(
+        self,
+        edit: &mut Edit<'_>,
+        resource: &View,
+    ) -> Result<Result<View, KubectlError>, CliError> {
+        let placed = edit.place(resource.clone())?;
+        let mut written = Ok(placed.clone());
+        if edit.has_image() {
+            let patch = patch_between(&resource.0, &placed.0);
+            written = self.kubectl.preview(self.name, &patch).await.map(View);
+        }
+        if written.as_ref().is_ok_and(|it| edit.is_in(it)) {
+            written = self.write(resource, &placed).await;
+        }
+        if written.as_ref().is_ok_and(|it| !edit.is_in(it)) {
+            let why = format!("the cluster's CRD has no field {}", edit.path());
+            return Err(failure(why, "apply the CRD of the operator's release"));
+        }
+        Ok(written)
     }
 
     /// Returns the resource with the field's attempt, or withdraws the field if none begins.
@@ -177,7 +195,10 @@ impl Service<'_> {
                 ),
             };
             // This fails if an attempt has begun since the resource was read.
-            match self.write(&edit.withdraw(resource, false)).await {
+            match self
+                .write(&resource, &edit.withdraw(resource.clone(), false))
+                .await
+            {
                 Ok(_) => {
                     output::note(format_args!("{} is removed again", edit.path()));
                     return Err(error);
@@ -220,7 +241,10 @@ impl Service<'_> {
             if !edit.is_in(&resource) {
                 return Ok(());
             }
-            match self.write(&edit.withdraw(resource, has_switched)).await {
+            match self
+                .write(&resource, &edit.withdraw(resource.clone(), has_switched))
+                .await
+            {
                 Err(error) if is_conflict(&error) && attempts.next().is_some() => {}
                 written => return Ok(written.map(drop)?),
             }
@@ -268,24 +292,10 @@ impl Service<'_> {
         Ok(View(resource))
     }
 
-    /// Replaces the resource unless it has changed since it was read. A patch would be in kubectl's
-    /// arguments or in a file, and `replace` without `--raw` would copy it into an annotation.
-    async fn write(self, resource: &View) -> Result<View, KubectlError> {
-        let namespace = resource.0["metadata"]["namespace"].as_str();
-        let target = format!(
-            "--raw=/apis/{API_VERSION}/namespaces/{}/byzantineservices/{}\
-             ?fieldManager=byz&fieldValidation=Strict",
-            namespace.unwrap_or_default(),
-            self.name
-        );
-        let words = ["replace", &target, "--filename=-"];
-        let mut process = self.kubectl.spawn(&words).await?;
-        if let Some(mut input) = process.stdin.take() {
-            // If it stops reading, its exit status says why.
-            let _ = input.write_all(resource.0.to_string().as_bytes()).await;
-        }
-        let written = process.finish().await?.stdout;
-        Ok(View(output::foreign::object(&written).unwrap_or_default()))
+    /// Changes the resource, unless it is no longer as it was `read`.
+    async fn write(self, read: &View, edited: &View) -> Result<View, KubectlError> {
+        let patch = patch_between(&read.0, &edited.0);
+        self.kubectl.edit(self.name, &patch).await.map(View)
     }
 }
 

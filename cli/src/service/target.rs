@@ -77,7 +77,7 @@ pub(crate) struct TargetArguments {
     #[arg(long, value_name = "FILE", conflicts_with = "data")]
     pub(crate) config: Option<PathBuf>,
     /// The replica's number, if that file does not set it
-    #[arg(long, value_name = "I", requires = "config")]
+    #[arg(long, value_name = "I", requires = "config", conflicts_with = "data")]
     pub(crate) replica: Option<u8>,
     /// The data directory of `byz run` [default: the only one in .byzantine]
     #[arg(long, value_name = "DIR")]

@@ -7,6 +7,7 @@ verb='' object=''
 for word; do
     case $word in
     --selector=byzantine.dev/copy=*) object=copies ;;
+    --patch-file=/dev/stdin) printf '%s\n' "$(cat)" >>patches ;;
     *-epoch-*) [ "$object" != configmap ] || object=configmap-$word ;;
     -*) ;;
     *) if [ -z "$verb" ]; then verb=$word; elif [ -z "$object" ]; then object=${word#pod/}; fi ;;

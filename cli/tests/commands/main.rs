@@ -19,6 +19,8 @@ mod dead_nodes;
 mod doctor;
 #[cfg(target_os = "linux")]
 mod doctor_state;
+#[cfg(target_os = "linux")]
+mod edits;
 mod epochs;
 mod evidence;
 #[cfg(target_os = "linux")]

@@ -92,12 +92,21 @@ fn a_cold_backup_names_the_online_one_before_it_asks() {
 }
 
 #[test]
-fn a_command_that_scripts_run_without_a_namespace_only_names_it() {
+fn a_command_that_changes_a_service_first_names_its_namespace_and_context() {
     let cluster = in_context();
-    for (line, code) in [("replace wallet 9 --yes", 1), ("void 1.0 wallet --yes", 3)] {
-        cluster.check(line, code, &format!("using wallet {PLACE}"));
-        let text = cluster.check(&format!("{line} -n shop"), code, "");
-        assert!(!text.contains(PLACE), "{text}");
+    for (line, code) in [
+        ("replace wallet 9 --yes", 1),
+        ("void 1.0 wallet --yes", 3),
+        ("purge wallet --yes", 3),
+        ("exec wallet --last", 1),
+    ] {
+        for namespace in ["", " -n shop"] {
+            cluster.check(
+                &format!("{line}{namespace}"),
+                code,
+                &format!("working {PLACE}"),
+            );
+        }
     }
 }
 

@@ -32,14 +32,6 @@ fn cluster(resource: &Value, nodes: &[&str]) -> Cluster {
     cluster
 }
 
-fn patches(cluster: &Cluster) -> Vec<Value> {
-    let runs = cluster.runs();
-    let patches = runs.lines().filter_map(|it| it.split_once("--patch="));
-    patches
-        .map(|it| serde_json::from_str(it.1).unwrap())
-        .collect()
-}
-
 /// The configuration in which the second incarnation of replica 2 is a member.
 fn admitted() -> String {
     let membership = |epoch: u8| {
@@ -78,14 +70,14 @@ fn it_keeps_other_overrides_and_ends_only_when_the_new_replica_votes() {
     let mut resource = degraded();
     let cluster = cluster(&resource, &["node-2", "node-3"]);
     let mut replacing = cluster.byz("replace wallet 2 --yes").spawn().unwrap();
-    until("the edit", || !patches(&cluster).is_empty());
+    until("the edit", || !cluster.patches().is_empty());
     let overrides = json!([{"ordinal": 1, "image": "other"}, {"ordinal": 2, "incarnation": 2}]);
     let annotations = json!({"byzantine.dev/avoid-node.2": "node-2"});
     let expected = json!({
         "metadata": {"resourceVersion": "7", "annotations": annotations},
         "spec": {"overrides": overrides},
     });
-    assert_eq!(patches(&cluster), [expected]);
+    assert_eq!(cluster.patches(), [expected]);
 
     resource["spec"]["overrides"] = overrides;
     resource["status"]["configuration"]["awaitedKeys"] = json!([2]);
@@ -107,7 +99,7 @@ fn it_keeps_other_overrides_and_ends_only_when_the_new_replica_votes() {
     resource["status"]["configuration"]["text"] = json!(admitted());
     cluster.set_resource(&resource);
     assert!(replacing.wait().unwrap().success());
-    assert_eq!(patches(&cluster).len(), 1);
+    assert_eq!(cluster.patches().len(), 1);
 }
 
 #[test]
@@ -147,7 +139,7 @@ fn nothing_is_edited_if_the_replacement_could_not_finish() {
     ] {
         let cluster = cluster(&resource, &["node-2"]);
         cluster.check(&format!("replace wallet {line}"), code, words);
-        assert!(patches(&cluster).is_empty(), "{line}");
+        assert!(cluster.patches().is_empty(), "{line}");
     }
 }
 
@@ -160,7 +152,7 @@ fn a_replacement_that_has_failed_starts_again_away_from_the_first_node() {
     let cluster = cluster(&resource, &["node-3"]);
     let said = cluster.check("replace wallet 2 --yes --timeout 0s", 1, "does not vote");
     assert!(said.contains("two will share one"), "{said}");
-    let patch = &patches(&cluster)[0];
+    let patch = &cluster.patches()[0];
     assert_eq!(patch["spec"]["overrides"][0]["incarnation"], 3);
     assert_eq!(
         patch["metadata"]["annotations"],
@@ -174,7 +166,7 @@ fn only_a_conflict_is_tried_again() {
         let cluster = cluster(&degraded(), &["node-2"]);
         cluster.write(PATCH, &format!("error: from server {answer}"));
         cluster.check("replace wallet 2 --yes --any-node", 1, answer);
-        assert_eq!(patches(&cluster).len(), attempts);
+        assert_eq!(cluster.patches().len(), attempts);
     }
 }
 

@@ -74,6 +74,13 @@ impl Cluster {
         fs::read_to_string(self.path("runs")).unwrap_or_default()
     }
 
+    /// What each `kubectl patch` has got on standard input.
+    pub(crate) fn patches(&self) -> Vec<Value> {
+        let all = fs::read_to_string(self.path("patches")).unwrap_or_default();
+        let parsed = all.lines().map(|it| serde_json::from_str(it).unwrap());
+        parsed.collect()
+    }
+
     /// The processes with these words that still exist.
     pub(crate) fn running(&self, words: &str) -> Vec<i32> {
         let runs = self.runs();

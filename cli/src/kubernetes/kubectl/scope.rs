@@ -3,6 +3,7 @@
 
 use std::fmt::Display;
 use std::process::Stdio;
+use std::sync::atomic::Ordering;
 
 use byzantine_cli_base::output::{self, prompt};
 use serde_json::Value;
@@ -24,16 +25,16 @@ impl Kubectl {
     /// only the context names. Without a terminal, `--namespace` must be given.
     pub(crate) async fn confirm_namespace(&self, action: impl Display) -> Result<(), CliError> {
         if self.given_namespace().is_some() {
+            self.note_place().await;
             return Ok(());
         }
-        // If kubectl cannot run, the command says so once it has a namespace.
-        let place = self.pin().await.ok().and_then(|()| self.implied_place());
-        let Some(place) = place else {
+        let Some(place) = self.place().await else {
             return Err(CliError::Usage {
                 problem: format!("no kubectl context names a namespace in which to {action}"),
                 next: "add -n NAMESPACE",
             });
         };
+        self.is_noted.store(true, Ordering::Relaxed);
         let plan = format!("this would {action} in {place}");
         match prompt::confirm(&format!("{plan}. Continue?"), None) {
             Some(true) => Ok(()),
@@ -55,11 +56,12 @@ impl Kubectl {
         namespace.expect("it was given or confirmed")
     }
 
-    /// Says where a service that has been read is, unless `--namespace` does. It is for commands
-    /// that ask a question of their own, and that scripts may run without a namespace.
-    pub(crate) fn note_namespace(&self, name: &str) {
-        if let Some(place) = self.implied_place() {
-            output::note(format_args!("using {name} in {place}"));
+    /// Says once where the command works. It must precede any change, and any question about one.
+    pub(crate) async fn note_place(&self) {
+        if !self.is_noted.swap(true, Ordering::Relaxed)
+            && let Some(place) = self.place().await
+        {
+            output::note(format_args!("working in {place}"));
         }
     }
 
@@ -68,9 +70,10 @@ impl Kubectl {
         self.namespace.as_deref().filter(|it| !it.is_empty())
     }
 
-    /// The namespace and its context, if the namespace was found and not given.
-    fn implied_place(&self) -> Option<String> {
-        let pinned = self.given_namespace().is_none().then_some(self.pinned())?;
+    /// The namespace and its context, if there are both. If kubectl cannot run, its next use says so.
+    async fn place(&self) -> Option<String> {
+        self.pin().await.ok()?;
+        let pinned = self.pinned();
         let (namespace, context) = pinned.namespace.zip(pinned.context)?;
         Some(format!("namespace {namespace} of context {context}"))
     }

@@ -17,6 +17,7 @@ const FIELDS: [&str; 2] = ["exec", "purge"];
 const AT_REST: [&str; 3] = ["UpToDate", "UpgradePending", "UpgradeBlocked"];
 
 /// A `ByzantineService` as the API server has it.
+#[derive(Clone)]
 pub(super) struct View(pub(super) Value);
 
 /// What the operator does about the spec.
@@ -154,6 +155,10 @@ impl<'a> Edit<'a> {
             image,
             former_image: Value::Null,
         }
+    }
+
+    pub(super) const fn has_image(&self) -> bool {
+        self.image.is_some()
     }
 
     pub(super) fn path(&self) -> String {

@@ -88,6 +88,13 @@ impl Replicas {
         })
     }
 
+    /// On Kubernetes, says once in which namespace and context they are.
+    pub(crate) async fn note_place(&self) {
+        if let Some(Place::Pod { cluster, .. }) = self.all.first().map(|it| &it.place) {
+            cluster.note_place().await;
+        }
+    }
+
     /// Their numbers, in the order of the answers of [`Self::ask`].
     pub(crate) fn numbers(&self) -> impl Iterator<Item = usize> {
         self.all.iter().map(|it| it.number)
@@ -123,6 +130,7 @@ impl Replicas {
         order: Order,
         is_chosen: impl Fn(usize) -> bool,
     ) -> Result<Vec<usize>, CliError> {
+        self.note_place().await;
         let chosen = self.all.iter().filter(|it| is_chosen(it.number));
         let (mut given, mut errors) = (Vec::new(), Vec::new());
         for result in join_all(chosen.map(|it| it.give(order))).await {

@@ -76,6 +76,9 @@ async fn pypiserver_runs_a_command_once_and_keeps_no_deleted_package() {
     let output = run(&service, &["exec"], &[&["--"], &COMMAND[..]].concat());
     assert_eq!(output.matches("done").count(), 1, "{output}");
     assert!(service.object()["spec"]["exec"].is_null());
+    let managers = "--output=jsonpath={.metadata.managedFields[*].manager}";
+    let managers = index.kubectl(&["get", "bzs", NAME, managers]);
+    assert!(!managers.split(' ').any(|it| it == "byz"), "{managers}");
     service.patch(&json!({"spec": {"exec": {"ticket": ticket, "command": COMMAND}}}));
     service.changes_until("Command applied");
     let message = service.comes_to("Progressing", "UpToDate").message;
