@@ -68,6 +68,7 @@ const SOURCES: &[&str] = &[
     "time/python_lock.c",
     "common/refused_writes.c",
     "common/database_variables.c",
+    "network/no_proxy.c",
     "common/emptying.c",
     "common/listing.c",
     "common/loopback.c",

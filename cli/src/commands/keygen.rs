@@ -41,6 +41,9 @@ pub(crate) struct KeygenArguments {
     #[arg(value_parser = byzantine_cli_base::files::named_path())]
     #[allow(clippy::doc_markdown, reason = "this is a help text")]
     relay: Option<PathBuf>,
+    /// For the operator's relay: keep a key that exists, and write the public key to this file too
+    #[arg(long, value_name = "FILE", requires = "relay", hide = true)]
+    report: Option<PathBuf>,
     /// Generate the keys that replace those in the directory once a reconfiguration lists them;
     /// if they exist already, print them again
     #[arg(long, conflicts_with = "show")]
@@ -69,12 +72,15 @@ pub(crate) fn execute(arguments: &KeygenArguments) -> Result<ExitCode, CliError>
 
 /// `owner` names the public key in JSON output.
 fn single_key(arguments: &KeygenArguments, file: &Path, owner: &str) -> Result<ExitCode, CliError> {
-    let secret = if arguments.show {
+    let secret = if arguments.show || (arguments.report.is_some() && file.exists()) {
         identity::read(file)?
     } else {
         identity::generate(file)?
     };
     let public = secret.public_key().to_base64();
+    if let Some(report) = &arguments.report {
+        std::fs::write(report, &public).map_err(byzantine_cli_base::files::write_error(report))?;
+    }
     match arguments.output {
         OutputFormat::Json => output::print_json(&json!({owner: public})),
         OutputFormat::Text => output::print(public),

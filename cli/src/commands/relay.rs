@@ -1,9 +1,9 @@
 //! `byz relay`: sends an outcall to its upstream when a quorum of replicas asks for it.
 
-mod credential;
 mod members;
 mod outgoing;
 mod upstreams;
+mod waiting;
 
 use std::fmt::Display;
 use std::net::SocketAddr;
@@ -22,6 +22,7 @@ use members::{Members, TrustedFiles};
 use rustls::RootCertStore;
 use tokio::net::TcpListener;
 use upstreams::Upstreams;
+pub(super) use upstreams::credential_file;
 
 use crate::client::error::ClientError;
 use crate::client::http_client::{HttpClient, parse_gateway};
@@ -33,6 +34,9 @@ use crate::signals::StopRequests;
 /// Arguments of `byz relay`.
 #[derive(Debug, Args)]
 #[command(after_help = "\
+`byz run` and the operator start a relay themselves. Use this command for one that is administered
+separately.
+
 The relay holds the credentials of spec.outbound.upstreams, so run it where no replica can read its
 files. It sends an outcall once, when a quorum of replicas asks for the same bytes, and only to a URL
 of its own manifest. It logs one line for each outcall, and writes no file.

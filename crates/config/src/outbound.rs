@@ -1,6 +1,7 @@
 //! The app's connections to other services.
 
 use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -62,9 +63,42 @@ impl Upstream {
         }
     }
 
-    /// The value of the app's variable.
+    /// The value of the app's variable. The preloaded library changes it to [`Self::url_at`] its host.
     pub fn url(&self) -> String {
-        format!("http://127.0.0.1:{}", self.seen_port.unwrap_or(self.port))
+        self.url_at(Ipv4Addr::LOCALHOST)
+    }
+
+    /// Its URL with one of [`Self::hosts`].
+    pub fn url_at(&self, host: Ipv4Addr) -> String {
+        format!("http://{host}:{}", self.seen_port.unwrap_or(self.port))
+    }
+
+    /// The address of each upstream, by position. Clients keep cookies by host, whatever the port. All
+    /// are equally long, so that the library can change a variable in place.
+    pub fn hosts() -> impl Iterator<Item = Ipv4Addr> {
+        (0..2).flat_map(|high| (1..=8).map(move |low| Ipv4Addr::new(127, 0, high, low)))
+    }
+
+    /// The variables that keep the outcalls to so many upstreams from a proxy, for an app without the
+    /// library. `given` has the app's own, and a client may read either of the two.
+    pub fn proxy_exemptions(
+        count: usize,
+        given: impl Fn(&str) -> Option<String>,
+    ) -> Vec<(String, String)> {
+        let names = [("no_proxy", "NO_PROXY"), ("NO_PROXY", "no_proxy")];
+        let given = |name| given(name).filter(|it| !it.is_empty());
+        let extended = |(name, other): (&'static str, _)| {
+            let mut list = Vec::from_iter(given(name).or_else(|| given(other)));
+            if list != ["*"] {
+                list.extend(Self::hosts().take(count).map(|it| it.to_string()));
+            }
+            (name.to_owned(), list.join(","))
+        };
+        names
+            .into_iter()
+            .filter(|_| count > 0)
+            .map(extended)
+            .collect()
     }
 }
 

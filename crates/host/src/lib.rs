@@ -4,6 +4,7 @@
 
 pub mod app;
 pub mod console;
+pub mod credential;
 pub mod executable;
 pub mod project;
 pub mod scratch;

@@ -34,6 +34,11 @@ pub struct Application {
     #[schemars(length(max = 64), extend("x-kubernetes-list-type" = "map"))]
     #[schemars(extend("x-kubernetes-list-map-keys" = ["name"]))]
     pub env: Vec<EnvironmentVariable>,
+    /// Config maps and secrets whose keys all become variables, unless `env` has them. The content of a
+    /// config map is part of the app's version. `byz run` ignores this field.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    pub env_from: Vec<EnvironmentSource>,
     /// Files to mount read-only, each from a config map or a secret. The content of a config map
     /// is part of the app's version.
     #[serde(default)]
@@ -192,6 +197,34 @@ pub struct EnvironmentVariable {
     #[serde(default)]
     #[schemars(schema_with = "crate::text::kubernetes_object")]
     pub value_from: Option<Value>,
+}
+
+/// Variables that Kubernetes takes from a `ConfigMap` or a Secret.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct EnvironmentSource {
+    /// The config map. Set either this or `secretRef`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub config_map_ref: Option<ObjectName>,
+    /// The secret. Set either this or `configMapRef`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_ref: Option<ObjectName>,
+    /// Text that is put before each variable's name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub prefix: Option<String>,
+}
+
+/// An object in the service's namespace.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct ObjectName {
+    /// Its name.
+    #[schemars(length(min = 1, max = 253))]
+    pub name: String,
+    /// Whether the app starts without it. Defaults to false.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub optional: Option<bool>,
 }
 
 /// Files that Kubernetes mounts from a `ConfigMap` or a Secret.

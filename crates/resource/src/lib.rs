@@ -48,7 +48,8 @@ mod writable_paths;
 mod write_ahead_logs;
 
 pub use application::{
-    Application, Determinism, EnvironmentVariable, FileMount, Replay, State, StateType,
+    Application, Determinism, EnvironmentSource, EnvironmentVariable, FileMount, ObjectName,
+    Replay, State, StateType,
 };
 pub use check::{Finding, Report, Severity, check};
 pub use claim_record::ClaimRecord;
@@ -62,7 +63,9 @@ pub use legacy::annotations::move_annotations;
 pub use local::LocalApp;
 pub use members::{MemberKeys, PeerService, RemoteMember};
 pub use operation::{Exec, Purge, TICKET_CONDITION};
-pub use outbound::{Credential, Outbound, OutboundDirect, OutboundReplays, Relay, Upstream};
+pub use outbound::{
+    Credential, Outbound, OutboundDirect, OutboundReplays, Relay, SecretKey, Upstream,
+};
 pub use problem::Problem;
 pub use proofs::{Proofs, Transport};
 pub use reading::{MAX_MANIFEST_BYTES, decode, read, read_existing, read_named};

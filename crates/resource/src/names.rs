@@ -12,6 +12,9 @@ pub const SERVICE_LABEL: &str = "byzantine.dev/service";
 /// Which replica an object belongs to.
 pub const REPLICA_LABEL: &str = "byzantine.dev/replica";
 
+/// On the pod of the operator's relay: its service. That pod has no [`SERVICE_LABEL`].
+pub const RELAY_LABEL: &str = "byzantine.dev/relay";
+
 /// Marks the namespaces that may read metrics, where network policies are enforced.
 pub const MONITORING_LABEL: &str = "byzantine.dev/monitoring";
 
@@ -46,6 +49,9 @@ pub const PEER_PORT: u16 = 15081;
 
 /// The port for metrics, health and status.
 pub const ADMIN_PORT: u16 = 15082;
+
+/// The port at which a relay takes votes.
+pub const RELAY_PORT: u16 = 15084;
 
 /// The port on which Istio's ambient mode delivers all traffic from within the mesh (HBONE).
 pub const MESH_TUNNEL_PORT: u16 = 15008;
@@ -128,6 +134,21 @@ pub fn gateway(service: &str, ordinal: u32) -> String {
 /// The replica's pod.
 pub fn pod(service: &str, ordinal: u32) -> String {
     format!("{service}-{ordinal}-0")
+}
+
+/// The `StatefulSet`, Service, `ConfigMap` and network policy of the operator's relay.
+pub fn relay(service: &str) -> String {
+    format!("{service}-relay")
+}
+
+/// The pod of that relay.
+pub fn relay_pod(service: &str) -> String {
+    format!("{service}-relay-0")
+}
+
+/// The Service through which that relay reaches the gateways.
+pub fn relay_gateways(service: &str) -> String {
+    format!("{service}-relay-gateways")
 }
 
 /// The container of a reader.

@@ -34,8 +34,8 @@ pub struct Outbound {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "crate::format::calling_paths")]
     pub paths: Vec<String>,
-    /// The relay that sends the outcalls. Required with `upstreams`, except by `byz run`, which starts
-    /// its own.
+    /// A separately administered relay. Without it, the operator runs one. Required with `upstreams` and
+    /// `spec.members`. `byz run` always starts its own.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub relay: Option<Relay>,
     /// The services that the app may call through the relay. Requires `paths`, and is not allowed with
@@ -88,9 +88,26 @@ pub struct Credential {
     /// The header that the relay sets or replaces, such as `Authorization`.
     #[schemars(extend("format" = "credential-header"))]
     pub header: String,
-    /// The relay's file with the header's whole value, such as `Bearer sk_live_1`.
+    /// The file with the header's whole value, such as `Bearer sk_live_1`, for `byz run` and `byz relay`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("format" = "file"))]
-    pub file: String,
+    pub file: Option<String>,
+    /// The key of a Secret with that value, for the operator's relay. Only that relay's pod mounts it, and
+    /// the app must not refer to it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub secret_key_ref: Option<SecretKey>,
+}
+
+/// One key of a Secret in the service's namespace.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct SecretKey {
+    /// The name of the Secret.
+    #[schemars(length(min = 1, max = 253))]
+    pub name: String,
+    /// The key.
+    #[schemars(length(min = 1, max = 253))]
+    pub key: String,
 }
 
 /// Whether the app can reach other services without the relay.
@@ -139,6 +156,12 @@ impl Outbound {
         Outcalls::new(relay, self.paths.clone(), names.collect()).map(Some)
     }
 
+    /// Each upstream whose credential is in a Secret.
+    pub fn secret_keys(&self) -> impl Iterator<Item = (&Upstream, &SecretKey)> {
+        let all = self.upstreams.iter();
+        all.filter_map(|it| Some((it, it.credential.as_ref()?.secret_key_ref.as_ref()?)))
+    }
+
     /// The name and value of the app's variable for each upstream.
     pub fn variables(&self) -> Vec<(String, String)> {
         let all = self.upstreams.iter().zip(self.ports());
@@ -160,7 +183,7 @@ impl Outbound {
     }
 
     /// Where a sidecar in a pod takes the outcalls to each upstream.
-    pub(crate) fn ports(&self) -> impl Iterator<Item = byzantine_config::Upstream> {
+    pub fn ports(&self) -> impl Iterator<Item = byzantine_config::Upstream> {
         let numbers = byzantine_config::Upstream::FIRST_PORT..=u16::MAX;
         self.upstreams.iter().zip(numbers).map(|(it, port)| {
             // Validation has refused a text that is no duration.
@@ -219,7 +242,8 @@ impl Credential {
     pub fn new(header: impl Into<String>, file: impl Into<String>) -> Self {
         Self {
             header: header.into(),
-            file: file.into(),
+            file: Some(file.into()),
+            secret_key_ref: None,
         }
     }
 }

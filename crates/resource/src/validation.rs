@@ -1,6 +1,7 @@
 //! Every rule that a manifest must obey besides having known fields of the right type.
 
 mod application;
+mod credentials;
 mod durations;
 mod fields;
 mod http;
@@ -59,7 +60,8 @@ impl ByzantineService {
     pub fn pod_problems(&self) -> Vec<Problem> {
         let mut findings = Findings::default();
         pods::check(&mut findings, &self.spec);
-        outcalls::check_pods(&mut findings, &self.spec.outbound);
+        outcalls::check_pods(&mut findings, &self.spec);
+        credentials::check(&mut findings, &self.spec);
         findings.problems
     }
 

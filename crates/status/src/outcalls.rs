@@ -80,10 +80,12 @@ outcomes! {
     Oversized "oversized" "Ask the upstream for less than 1 MiB.";
     /// The upstream's response contained the credential, and the call has run.
     Withheld "withheld" "Check that the credential is valid: some services repeat one that they refuse.";
+    /// The upstream redirected the call to a URL that is not below its own.
+    Redirected "redirected" "Read the relay's log, and change the upstream's url or the app's path so that no redirect leaves the url.";
     /// The relay lacks the upstream or its credential, or refuses the outcall's method or path. Nothing was sent.
     Unconfigured "unconfigured" "Read the relay's log, which says why, and check that it has the service's current manifest.";
     /// This replica could not reach the relay, or the relay did not accept it.
-    NoRelay "no_relay" "Check that the relay runs at spec.outbound.relay.address, with the key in spec.outbound.relay.publicKey.";
+    NoRelay "no_relay" "See the condition RelayReady, or the output of byz run. With spec.outbound.relay, check that the relay runs at that address and has that key.";
     /// Too few apps asked for the same bytes within 2 s.
     NoQuorum "no_quorum" "Read the relay's log, which names the fields that differ, and run byz doctor.";
     /// No response was ordered in time, and the call may have run.

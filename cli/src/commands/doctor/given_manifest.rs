@@ -109,6 +109,6 @@ fn credentials(outbound: &Outbound, manifest: &Path) -> Vec<PathBuf> {
     let all = outbound
         .upstreams
         .iter()
-        .filter_map(|it| it.credential.as_ref());
-    all.map(|it| beside.join(&it.file)).collect()
+        .filter_map(|it| it.credential.as_ref()?.file.as_ref());
+    all.map(|it| beside.join(it)).collect()
 }

@@ -42,7 +42,7 @@ pub(super) fn app(
         .map_or(Workspace::Legacy(&directory), Workspace::Project);
     let mut variables = upstream_ports::closed(&plan.removed_upstreams);
     variables.extend(super::variables::given(plan, replica));
-    variables.extend(run.wiring(plan, replica)?.variables);
+    let variables = run.wiring(plan, replica)?.variables(&variables);
     let behavior = version.library()?;
     let mut launch = AppLaunch::new(&plan.command, workspace, replica, port)
         .name(format!("the app of replica {replica}"))

@@ -186,6 +186,9 @@ impl Plan {
         if app.env.iter().any(|variable| variable.value_from.is_some()) {
             warnings.push("variables with valueFrom require Kubernetes and are not set".to_owned());
         }
+        if !app.env_from.is_empty() {
+            warnings.push("spec.app.envFrom requires Kubernetes and is ignored".to_owned());
+        }
         let references = self.service.variable_references();
         warnings.extend(references.iter().map(ToString::to_string));
         let exposed = self.outbound().exposed_credentials();

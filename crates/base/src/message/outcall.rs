@@ -5,6 +5,8 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use bytes::Bytes;
+#[cfg(doc)]
+use byzantine_behavior::Feature;
 use byzantine_proof::{Digest, is_hop_by_hop};
 use byzantine_status::OutcallOutcome;
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
@@ -40,6 +42,13 @@ const DROPPED_PREFIXES: [&str; 3] = ["x-b3-", "x-datadog-", "x-stainless-"];
 
 /// What precedes the status in every response, and so can be sent before the outcome is known.
 pub const RESPONSE_START: &[u8] = b"HTTP/1.1 ";
+
+/// The field that asks the relay for [`Feature::FaithfulOutcalls`]. It is among the bytes that the
+/// members vote on, so no replica chooses it alone, and a replay finds the same digest.
+pub const FAITHFUL_FIELD: &str = "byzantine-outcall";
+
+/// In the 504 that takes the place of a redirect, its `Location`.
+const LOCATION_FIELD: &str = "outcall-location";
 
 type Fields = Vec<(String, Vec<u8>)>;
 
@@ -100,6 +109,29 @@ impl OutcallRequest {
         }
     }
 
+    /// The same outcall under [`Feature::FaithfulOutcalls`]. A client that has followed a redirect may
+    /// name the app's URL as `Referer`, of which only the path is the same on all replicas.
+    #[must_use]
+    pub fn faithful(&self) -> Self {
+        let mut fields = self.fields.clone();
+        for (_, value) in fields.iter_mut().filter(|it| it.0 == "referer") {
+            if let Some(rest) = value.strip_prefix(b"http://127.0.") {
+                *value = rest.iter().copied().skip_while(|it| *it != b'/').collect();
+            }
+        }
+        fields.push((FAITHFUL_FIELD.to_owned(), b"2".to_vec()));
+        fields.sort_by(|one, other| one.0.cmp(&other.0));
+        Self {
+            fields,
+            ..self.clone()
+        }
+    }
+
+    /// Whether it is the result of [`Self::faithful`].
+    pub fn is_faithful(&self) -> bool {
+        self.values(FAITHFUL_FIELD).next().is_some()
+    }
+
     /// What a record names it by.
     pub fn digest(&self) -> Digest {
         Digest::tagged("byzantine-outcall/v1", &[&encode(self)])
@@ -148,6 +180,24 @@ impl OutcallResponse {
         is_valid.then_some(response).ok_or(OutcallFailure::Broken)
     }
 
+    /// A response without content, such as that to HEAD, with the length that its upstream has stated.
+    #[must_use]
+    pub fn stating(mut self, length: u64) -> Self {
+        let field = ("content-length".to_owned(), length.to_string().into());
+        self.fields.push(field);
+        self.fields.sort_by(|one, other| one.0.cmp(&other.0));
+        self
+    }
+
+    /// What takes the place of a redirect that the app could only follow without the relay.
+    pub fn redirected(location: &HeaderValue) -> Self {
+        let detail = "The upstream has redirected the call to a URL that is not below its own.";
+        let mut response = Self::problem(504, detail);
+        let field = (LOCATION_FIELD.to_owned(), location.as_bytes().to_vec());
+        response.fields.push(field);
+        response
+    }
+
     /// The outcome of an outcall for which the log has no usable record.
     pub fn unrecorded() -> Self {
         Self::problem(504, "No response was recorded. The call may have run.")
@@ -169,7 +219,14 @@ impl OutcallResponse {
     pub fn of_record(body: &[u8]) -> (Self, OutcallOutcome) {
         use {OutcallFailure as Failure, OutcallOutcome as Outcome};
         let failure = match borsh::from_slice::<Recorded>(body) {
-            Ok(Ok(response)) if response.is_valid() => return (response, Outcome::Responded),
+            Ok(Ok(response)) if response.is_valid() => {
+                let is_redirect = response.fields.iter().any(|it| it.0 == LOCATION_FIELD);
+                let outcome = match response.status {
+                    504 if is_redirect => Outcome::Redirected,
+                    _ => Outcome::Responded,
+                };
+                return (response, outcome);
+            }
             Ok(Err(failure)) => failure,
             _ => Failure::Broken,
         };
@@ -189,10 +246,12 @@ impl OutcallResponse {
         let reason = StatusCode::from_u16(self.status).ok();
         let reason = reason.and_then(|it| it.canonical_reason()).unwrap_or("");
         let mut bytes = format!("{} {reason}\r\n", self.status).into_bytes();
-        for (name, value) in &self.fields {
-            bytes.extend([name.as_bytes(), b": ", value, b"\r\n"].concat());
-        }
         let has_content = method != "HEAD" && !matches!(self.status, 204 | 304);
+        for (name, value) in &self.fields {
+            if name != "content-length" || !has_content {
+                bytes.extend([name.as_bytes(), b": ", value, b"\r\n"].concat());
+            }
+        }
         if has_content {
             bytes.extend(format!("content-length: {}\r\n", self.body.len()).into_bytes());
         }
@@ -222,7 +281,7 @@ impl OutcallResponse {
             HeaderName::from_lowercase(name.as_bytes()).is_ok()
                 && HeaderValue::from_bytes(value).is_ok()
                 && !is_hop_by_hop(name)
-                && name != "content-length"
+                && (name != "content-length" || self.body.is_empty())
         };
         (200..1000).contains(&self.status) && self.fields.iter().all(is_field)
     }
@@ -313,6 +372,13 @@ mod tests {
             format!("{DROPPED:?} {DROPPED_PREFIXES:?}"),
             format!("{:?}", shown(&encode(&paid()), "HEAD")),
         ];
+        let mut faithful = request(&[("referer", "http://127.0.0.2:4/a?b")], "{}").faithful();
+        assert_eq!(faithful.fields[1], ("referer".to_owned(), b"/a?b".to_vec()));
+        faithful.fields.pop();
+        assert_eq!(
+            faithful.fields,
+            [(FAITHFUL_FIELD.to_owned(), b"2".to_vec())]
+        );
         for recorded in failures.map(Err).into_iter().chain([paid()]) {
             let bytes = encode(&recorded);
             lines.push(format!(

@@ -28,6 +28,7 @@ void watch_outbound(struct page *of, const char *path, char ***variables) {
     app_variables = variables;
     table = map_beside(path, ".outbound", sizeof *table);
     upstreams = map_beside(path, ".upstreams", sizeof *upstreams);
+    if (upstreams && HAS(page->behavior, UPSTREAM_HOSTS)) separate_upstreams(*variables);
 }
 
 uint16_t loopback_port(void) { return table ? table->loopback_port : 0; }

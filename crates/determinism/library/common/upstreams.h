@@ -13,13 +13,27 @@ enum { UPSTREAMS = 16 };
 
 struct upstreams {
     _Atomic uint64_t waits;        // grows when a wait begins or ends, and is odd during one
-    struct ports ports[UPSTREAMS]; // on 127.0.0.1; the unused ones are 0
+    struct ports ports[UPSTREAMS]; // on loopback; the unused ones are 0
 };
 
 _Static_assert(offsetof(struct upstreams, ports) == 8 && sizeof(struct upstreams) == 72, "src/upstreams.rs differs");
 
 /// The mapped file, or NULL if there is none. The inline functions below then find no upstream and no wait.
 extern __attribute__((visibility("hidden"))) const struct upstreams *upstreams;
+
+/// Returns the address of the upstream at this position, in host byte order. `Upstream::hosts` in Rust has the
+/// same ones.
+static inline uint32_t upstream_host(int index) { return INADDR_LOOPBACK + index / 8 * 256 + index % 8; }
+
+/// Writes that address over the text "127.0.0.1".
+static inline void spell_upstream_host(char *text, int index) {
+    text[6] = '0' + index / 8;
+    text[8] = '1' + index % 8;
+}
+
+/// Gives each upstream its own address, also in the URLs in `variables`. Clients keep cookies by host, whatever
+/// the port.
+void separate_upstreams(char **variables);
 
 /// Returns the ports of the upstream whose seen or real port is in the socket address. Both are 0 if there is
 /// none.

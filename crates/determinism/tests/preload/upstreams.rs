@@ -42,7 +42,7 @@ fn the_shared_port_leads_to_the_real_one_also_in_a_replay(libc: Libc) {
     }
     assert_eq!(replay(&format!("dial 127.0.0.1 {other}")), "connected");
     assert_eq!(Connections::read(&page), Connections::default());
-    assert_eq!(replay(&format!("dial 127.0.0.2 {seen}")), "blocked");
+    assert_eq!(replay(&format!("dial 127.0.0.3 {seen}")), "blocked");
     UpstreamFile::clear(&page).expect("a writable file");
     assert_eq!(replay(&format!("dial 127.0.0.1 {seen}")), "blocked");
     assert!(!has_connection(&taken));

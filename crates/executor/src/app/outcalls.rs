@@ -18,6 +18,7 @@ use byzantine_base::message::response::Received;
 use byzantine_base::message::rules::HttpRules;
 use byzantine_base::runtime::tasks::lock;
 use byzantine_base::telemetry::Telemetry;
+use byzantine_behavior::Feature;
 use byzantine_consensus::limits::OUTCALLS;
 use byzantine_consensus::{BatchId, Execution, ExecutionItem, Outcall, OutcallVote, Sequence};
 use byzantine_determinism::UpstreamFile;
@@ -215,7 +216,10 @@ impl Attempt {
     async fn answer_all(&mut self, desk: &mut Desk) -> CallFailure {
         let mut last_wait: Option<(Arc<OutcallRequest>, Range<Instant>)> = None;
         loop {
-            let asked = desk.next().await;
+            let mut asked = desk.next().await;
+            if self.rules.responder.rules().has(Feature::FaithfulOutcalls) {
+                asked.request = Arc::new(asked.request.faithful());
+            }
             let (upstream, arrived) = (&asked.request.upstream, asked.arrived);
             let agreed = self.rules.outcalls.as_ref().filter(|_| self.is_calling);
             let is_agreed = agreed.is_some_and(|it| it.upstreams().contains(upstream));

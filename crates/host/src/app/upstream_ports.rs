@@ -1,5 +1,6 @@
 //! The ports at which one app's outcalls are taken, on a machine that it shares with others.
 
+use byzantine_config::Upstream as Port;
 use byzantine_resource::{Outbound, Upstream};
 
 use super::AppError;
@@ -17,8 +18,8 @@ pub struct UpstreamPorts(Vec<ReservedPort>);
 pub struct Wiring {
     /// For the sidecar. It names no relay.
     pub section: byzantine_config::Outbound,
-    /// For the app.
-    pub variables: Variables,
+    urls: Variables,
+    has_library: bool,
 }
 
 impl UpstreamPorts {
@@ -33,11 +34,37 @@ impl UpstreamPorts {
             upstream.seen_port = has_library.then_some(upstream.port);
             upstream.port = own.number;
         }
-        let both = outbound.upstreams.iter().zip(&section.upstreams);
-        let variables = both
-            .map(|(it, port)| (it.env.clone(), port.url()))
-            .collect();
-        Ok(Wiring { section, variables })
+        let names = outbound.upstreams.iter().map(|it| it.env.clone());
+        let url = |(it, host): (&Port, _)| {
+            if has_library {
+                it.url()
+            } else {
+                it.url_at(host)
+            }
+        };
+        let urls = section.upstreams.iter().zip(Port::hosts()).map(url);
+        Ok(Wiring {
+            urls: names.zip(urls).collect(),
+            section,
+            has_library,
+        })
+    }
+}
+
+impl Wiring {
+    /// The variables of an app whose manifest has the `given` ones.
+    pub fn variables(&self, given: &[(String, String)]) -> Variables {
+        let value = |name: &str| {
+            let own = given.iter().rfind(|it| it.0 == name).map(|it| it.1.clone());
+            own.or_else(|| std::env::var(name).ok())
+        };
+        let unexempted = if self.has_library { 0 } else { self.urls.len() };
+        [
+            given,
+            &self.urls,
+            &Port::proxy_exemptions(unexempted, value),
+        ]
+        .concat()
     }
 }
 

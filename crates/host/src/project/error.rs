@@ -65,6 +65,22 @@ pub enum ProjectError {
         /// The copied directory that contains the file.
         directory: PathBuf,
     },
+    /// A file that replicas and backups receive has the key of a credential.
+    #[error(
+        "{} contains the credential in {}, and every replica and backup would get it\n  next: for a \
+         new service, put a placeholder in its place: the relay adds the credential. If the service \
+         has run with it, leave that file, revoke the key, and write a new one only to {1}",
+        line(.file.display()), line(.credential.display())
+    )]
+    CopiedCredential {
+        /// The file that would be copied.
+        file: PathBuf,
+        /// The credential's own file.
+        credential: PathBuf,
+    },
+    /// A credential cannot be read, and so cannot be looked for.
+    #[error(transparent)]
+    UnusableCredential(#[from] crate::credential::CredentialError),
 }
 
 impl ProjectError {
@@ -74,6 +90,8 @@ impl ProjectError {
             Self::File(error) => error.exit_code(),
             Self::Directory { .. }
             | Self::Credential { .. }
+            | Self::CopiedCredential { .. }
+            | Self::UnusableCredential(_)
             | Self::Mount { .. }
             | Self::TooLargeToCopy { .. }
             | Self::RestoredWithoutProject => 2,

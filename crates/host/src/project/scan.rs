@@ -12,6 +12,7 @@ use byzantine_cli_base::files::read_error;
 use nix::unistd::{AccessFlags, access};
 use walkdir::DirEntry;
 
+use crate::credential::Credential;
 use crate::project::ProjectError;
 
 /// The most files and directories that are copied for each replica.
@@ -122,23 +123,29 @@ impl Source<'_> {
 }
 
 impl Listing {
-    /// Fails if one of these files would be copied from `root`, under any name.
+    /// Fails if one of these files would be copied from `root` under any name, or any file with its key.
     pub(super) fn refuse_any_of(
         &self,
         root: &Path,
         credentials: &[PathBuf],
     ) -> Result<(), ProjectError> {
         let identity = |it: &Metadata| (it.dev(), it.ino());
-        let refused = credentials.iter().flat_map(std::fs::metadata);
-        let refused: Vec<_> = refused.map(|it| identity(&it)).collect();
-        let mut all = self.found.iter();
-        match all.find(|it| refused.contains(&identity(&it.metadata))) {
-            None => Ok(()),
-            Some(found) => Err(ProjectError::Credential {
-                file: root.join(&found.path),
-                directory: root.to_owned(),
-            }),
+        for source in credentials {
+            let credential = Credential::read(source)?;
+            let own = source.metadata().map_err(read_error(source))?;
+            for found in &self.found {
+                let (file, directory) = (root.join(&found.path), root.to_owned());
+                if identity(&found.metadata) == identity(&own) {
+                    return Err(ProjectError::Credential { file, directory });
+                }
+                // The app reads through a link too. A file that has just vanished is not copied.
+                if file.is_file() && credential.is_in_file(&file).unwrap_or(false) {
+                    let credential = source.clone();
+                    return Err(ProjectError::CopiedCredential { file, credential });
+                }
+            }
         }
+        Ok(())
     }
 
     /// What to record of an entry. One that cannot be copied is noted as skipped.

@@ -17,6 +17,15 @@ pub(super) fn check(findings: &mut Findings, spec: &Spec) {
     let app = &spec.app;
     source(findings, spec);
     environment(findings, "spec.app.env", &app.env);
+    for (i, source) in spec.app.env_from.iter().enumerate() {
+        if source.config_map_ref.is_some() == source.secret_ref.is_some() {
+            let (why, next) = (
+                "each item needs one source",
+                "set either configMapRef or secretRef",
+            );
+            findings.add(format!("spec.app.envFrom[{i}]"), "invalid", why, next);
+        }
+    }
     for (i, file) in app.files.iter().enumerate() {
         let given = match (&file.config_map, &file.secret) {
             (Some(_), Some(_)) => "configMap and secret",

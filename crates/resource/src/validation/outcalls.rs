@@ -69,7 +69,17 @@ pub(super) fn check_values(findings: &mut Findings, outbound: &Outbound) {
         findings.add(place, "invalid", key.why, key.next_step);
     }
     for (i, upstream) in outbound.upstreams.iter().enumerate() {
-        let header = upstream.credential.as_ref().map(|it| &it.header);
+        let credential = upstream.credential.as_ref();
+        if credential.is_some_and(|it| it.file.is_none() && it.secret_key_ref.is_none()) {
+            let (why, next) = ("it names no secret", "set file, secretKeyRef or both");
+            findings.add(
+                format!("{UPSTREAMS}[{i}].credential"),
+                "incomplete",
+                why,
+                next,
+            );
+        }
+        let header = credential.map(|it| &it.header);
         for (field, format, given) in [
             ("url", format("upstream"), Some(&upstream.url)),
             ("credential.header", format("credential-header"), header),
@@ -82,13 +92,30 @@ pub(super) fn check_values(findings: &mut Findings, outbound: &Outbound) {
     }
 }
 
-/// Only `byz run` has a relay of its own.
-pub(super) fn check_pods(findings: &mut Findings, outbound: &Outbound) {
-    if !outbound.upstreams.is_empty() && outbound.relay.is_none() {
-        let why = "outcalls need a relay, which the operator does not deploy";
+/// What the operator needs to run a relay.
+pub(super) fn check_pods(findings: &mut Findings, spec: &Spec) {
+    let outbound = &spec.outbound;
+    if outbound.upstreams.is_empty() || outbound.relay.is_some() {
+        return;
+    }
+    if spec.is_distributed() {
+        let why = "the members in other clusters need a relay that all of them trust";
         let next = "deploy one as in examples/kubernetes/relay.yaml, and set its address and \
                     publicKey";
-        findings.add("spec.outbound.relay", "missing", why, next);
+        return findings.add("spec.outbound.relay", "missing", why, next);
+    }
+    for (i, upstream) in outbound.upstreams.iter().enumerate() {
+        if (upstream.credential.as_ref()).is_some_and(|it| it.secret_key_ref.is_none()) {
+            let why = "the operator's relay takes its credentials from Secrets";
+            let next =
+                "add `secretKeyRef: {name: SECRET, key: KEY}`; `file` can stay for `byz run`";
+            findings.add(
+                format!("{UPSTREAMS}[{i}].credential.secretKeyRef"),
+                "missing",
+                why,
+                next,
+            );
+        }
     }
 }
 
@@ -197,10 +224,11 @@ mod tests {
     }
 
     #[test]
-    fn only_pods_need_a_relay() {
+    fn only_the_relay_of_the_operator_needs_a_secret() {
         let service = service("/outbound/relay", Value::Null);
         assert_eq!(service.problems(), []);
-        assert_eq!(service.pod_problems()[0].path, "spec.outbound.relay");
+        let field = "spec.outbound.upstreams[1].credential.secretKeyRef";
+        assert_eq!(service.pod_problems()[0].path, field);
     }
 
     #[test]

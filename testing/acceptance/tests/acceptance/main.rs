@@ -45,6 +45,7 @@ mod online_backups;
 mod operations;
 mod orderly_stops;
 mod outbound;
+mod outcall_differences;
 mod outcalls;
 mod outcalls_lifecycle;
 mod outside_files;

@@ -247,3 +247,18 @@ fn a_credential_that_replicas_would_get_is_refused() {
     );
     assert_eq!(holders(data.path(), CREDENTIAL), [""; 0]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_key_in_any_file_of_the_project_refuses_the_start_before_it_is_copied() {
+    let payer = Payer::new("Memory");
+    let key = byzantine_harness::outcalls::CREDENTIAL;
+    fs::write(
+        payer.project().join(".env"),
+        format!("PAYMENTS_KEY={key}\n"),
+    )
+    .unwrap();
+    let mut service = payer.launch().prepare().await;
+    service.spawn();
+    service.printed(".env contains the credential").await;
+    assert_eq!(crate::operations::holders(&service.data(), key), [""; 0]);
+}

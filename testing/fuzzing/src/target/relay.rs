@@ -1,9 +1,11 @@
-//! The messages between a sidecar and a relay, and the body of a record. An outcall has one form, since
+//! The messages between a sidecar and a relay, the body of a record, and an upstream's URLs and cookies.
+//! An outcall has one form, since
 //! members vote on its digest.
 
-use byzantine_relay::{OutcallRequest, decodes};
+use byzantine_relay::{OutcallRequest, decodes, localizes};
 
 pub(super) fn check(bytes: &[u8]) {
+    localizes(bytes);
     let is_message = decodes(bytes);
     if let Ok(outcall) = borsh::from_slice::<OutcallRequest>(bytes) {
         assert!(is_message);

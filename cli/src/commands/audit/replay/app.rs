@@ -75,8 +75,8 @@ impl AuditedApp {
         let (port, mut upstream_ports) = (free_port()?, UpstreamPorts::default());
         let mut config = settings.config(&home, port, timeout);
         let wiring = upstream_ports.wire(outbound, config.app.determinism.is_some())?;
+        let variables = wiring.variables(&version.variables);
         config.outbound = wiring.section;
-        let variables = [version.variables.clone(), wiring.variables].concat();
         let (copy, directory) = (
             ProjectCopy::new(&version.base, &home),
             ReplicaDirectory(home),

@@ -204,12 +204,8 @@ impl<'a> Instance<'a> {
         let mut upstream_ports = UpstreamPorts::default();
         let wiring =
             upstream_ports.wire(&settings.outbound, determinism == Determinism::Provided)?;
-        let variables = [
-            settings.variables.clone(),
-            settings.timing.variables(),
-            wiring.variables,
-        ]
-        .concat();
+        let given = [settings.variables.clone(), settings.timing.variables()].concat();
+        let variables = wiring.variables(&given);
         let mut launch = AppLaunch::new(&settings.template, Workspace::Project(copy), number, port)
             .variables(&variables)
             .preload(sidecar::preload(determinism, copy.directory()))

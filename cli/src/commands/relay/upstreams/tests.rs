@@ -258,3 +258,33 @@ async fn only_a_server_with_the_right_name_and_a_known_root_gets_the_credential(
         assert_eq!((scene.send(payment()).await, mock.heads().len()), expected);
     }
 }
+
+#[tokio::test]
+async fn a_refusal_names_the_file_of_the_credential_and_its_mistake() {
+    let mock = Mock::start("401 No\r\n\r\n", None);
+    let scene = Scene::new(&mock.url());
+    std::fs::write(scene.directory.path().join("key"), "\"Bearer sk_One\"").unwrap();
+    let (_, line) = scene.upstreams.send(payment()).await;
+    assert!(
+        line.contains("/key is in quotes") && !line.contains("sk_"),
+        "{line}"
+    );
+}
+
+#[tokio::test]
+async fn only_a_faithful_outcall_gets_a_changed_response() {
+    let fields = "location: /base/paid\r\nretry-after: 40\r\nset-cookie: a=1; Path=/base";
+    let mock = Mock::start(&format!("307 Moved\r\n{fields}\r\n\r\n"), None);
+    let scene = Scene::new(&mock.url());
+    let changed = "location: /paid\r\noutcall-retry-after: 40\r\nset-cookie: a=1; Path=/\r\n\
+                   stripe-should-retry: false\r\nx-should-retry: false";
+    for (outcall, expected) in [(payment(), fields), (payment().faithful(), changed)] {
+        let response = scene.upstreams.send(outcall).await.0.unwrap().rest("POST");
+        let response = String::from_utf8(response).unwrap();
+        assert!(
+            response.contains(&format!("Redirect\r\n{expected}\r\ncontent")),
+            "{response}"
+        );
+    }
+    assert!(!mock.heads().concat().contains("byzantine-outcall"));
+}

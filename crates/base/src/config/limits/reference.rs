@@ -531,7 +531,7 @@ fn history() -> String {
 fn reconfiguration() -> String {
     format!(
         "\n## Reconfiguration\n\n| Item | Limit |\n|---|---|\n\
-         | reconfigurations of a service; an app switch takes two | {}; each replica keeps every proof, on disk and in memory |\n\
+         | reconfigurations of a service; an app switch takes two, and each pod of the operator's relay one | {}; each replica keeps every proof, on disk and in memory |\n\
          | changes of the HTTP settings or schedules across which a retry gets its original response | {EARLIER_RULES}; after more it may get a 422, and still does not run again |\n\
          | the text of a configuration | {} KiB |\n\
          | a reconfiguration proof | {} KiB, with 15 cosignatures: enough for every service of up to 22 replicas |\n",

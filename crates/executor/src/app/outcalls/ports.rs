@@ -1,4 +1,4 @@
-//! The upstreams' ports on 127.0.0.1. Each connection carries one outcall.
+//! The upstreams' ports, each on 127.0.0.1 and on its upstream's own address. Each connection carries one outcall.
 
 use std::convert::Infallible;
 use std::io;
@@ -100,8 +100,9 @@ impl Ports {
             room: Arc::new(Semaphore::new(CONNECTIONS)),
         });
         let (mut listeners, mut tasks) = (Vec::new(), Vec::new());
-        for upstream in upstreams {
-            let address = SocketAddr::from((Ipv4Addr::LOCALHOST, upstream.port));
+        let first = upstreams.iter().map(|it| (it, Ipv4Addr::LOCALHOST));
+        for (upstream, host) in first.chain(upstreams.iter().zip(Upstream::hosts()).skip(1)) {
+            let address = SocketAddr::from((host, upstream.port));
             let bound = std::net::TcpListener::bind(address).and_then(|listener| {
                 listener.set_nonblocking(true)?;
                 Ok((listener.try_clone()?, listener))
