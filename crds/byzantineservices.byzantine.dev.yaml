@@ -210,6 +210,51 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  envFrom:
+                    description: |-
+                      Config maps and secrets whose keys all become variables, unless `env` has them. The content of a
+                      config map is part of the app's version. `byz run` ignores this field.
+                    items:
+                      description: Variables that Kubernetes takes from a `ConfigMap` or a Secret.
+                      properties:
+                        configMapRef:
+                          description: The config map. Set either this or `secretRef`.
+                          properties:
+                            name:
+                              description: Its name.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            optional:
+                              description: Whether the app starts without it. Defaults to false.
+                              type: boolean
+                          required:
+                          - name
+                          type: object
+                        prefix:
+                          description: Text that is put before each variable's name.
+                          maxLength: 253
+                          type: string
+                        secretRef:
+                          description: The secret. Set either this or `configMapRef`.
+                          properties:
+                            name:
+                              description: Its name.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            optional:
+                              description: Whether the app starts without it. Defaults to false.
+                              type: boolean
+                          required:
+                          - name
+                          type: object
+                      type: object
+                      x-kubernetes-validations:
+                      - message: 'app.envFrom: each item needs one source; set either configMapRef or secretRef'
+                        rule: has(self.configMapRef) != has(self.secretRef)
+                    maxItems: 64
+                    type: array
                   files:
                     description: |-
                       Files to mount read-only, each from a config map or a secret. The content of a config map
@@ -965,8 +1010,8 @@ spec:
                     x-kubernetes-list-type: set
                   relay:
                     description: |-
-                      The relay that sends the outcalls. Required with `upstreams`, except by `byz run`, which starts
-                      its own.
+                      A separately administered relay. Without it, the operator runs one. Required with `upstreams` and
+                      `spec.members`. `byz run` always starts its own.
                     properties:
                       address:
                         description: '`host:port` at which the sidecars reach the relay.'
@@ -1009,7 +1054,7 @@ spec:
                           description: The secret that the relay adds to each outcall. Only the relay uses it.
                           properties:
                             file:
-                              description: The relay's file with the header's whole value, such as `Bearer sk_live_1`.
+                              description: The file with the header's whole value, such as `Bearer sk_live_1`, for `byz run` and `byz relay`.
                               maxLength: 1024
                               type: string
                               x-kubernetes-validations:
@@ -1022,10 +1067,31 @@ spec:
                               x-kubernetes-validations:
                               - message: it is not the name of a header that can hold a credential; write only the name, such as `Authorization` or `X-Api-Key`
                                 rule: self.matches('^[A-Za-z0-9!#$%&*+.^_`|~-]+$') && !self.matches('(?i)^(host|connection|content-length|keep-alive|te|trailer|transfer-encoding|upgrade)$')
+                            secretKeyRef:
+                              description: |-
+                                The key of a Secret with that value, for the operator's relay. Only that relay's pod mounts it, and
+                                the app must not refer to it.
+                              properties:
+                                key:
+                                  description: The key.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                                name:
+                                  description: The name of the Secret.
+                                  maxLength: 253
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - key
+                              - name
+                              type: object
                           required:
-                          - file
                           - header
                           type: object
+                          x-kubernetes-validations:
+                          - message: 'outbound.upstreams: a credential names no secret; set file, secretKeyRef or both'
+                            rule: has(self.file) || has(self.secretKeyRef)
                         env:
                           description: |-
                             The variable in which the app gets the URL to call. It is part of the app's environment, and
@@ -1076,8 +1142,8 @@ spec:
                   rule: (has(self.upstreams) && size(self.upstreams) > 0) || (!has(self.relay) && (!has(self.paths) || size(self.paths) == 0))
                 - message: 'outbound.paths: the app can call an upstream only during a write to one of these paths; list the paths of the requests that make outcalls, such as `/api/topups`'
                   rule: '!has(self.upstreams) || size(self.upstreams) == 0 || (has(self.paths) && size(self.paths) > 0)'
-                - message: 'outbound.relay: outcalls need a relay, which the operator does not deploy; deploy one as in examples/kubernetes/relay.yaml, and set its address and publicKey'
-                  rule: '!has(self.upstreams) || size(self.upstreams) == 0 || has(self.relay)'
+                - message: 'outbound.upstreams: the operator''s relay takes its credentials from Secrets; add `secretKeyRef: {name: SECRET, key: KEY}` to each credential'
+                  rule: '!has(self.upstreams) || has(self.relay) || self.upstreams.all(u, !has(u.credential) || has(u.credential.secretKeyRef))'
               overrides:
                 description: Settings for individual replicas, such as an independent implementation of the app.
                 items:
@@ -2258,6 +2324,8 @@ spec:
               rule: '!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == ''Allow'' || !has(self.app) || (has(self.app.determinism) ? self.app.determinism == ''Provided'' : self.app.state.type in [''Memory'', ''Directory''])'
             - message: 'outbound.replays: a blocked replay that is only reported can lose acknowledged writes; remove `app.state.replay: Report`, or choose Allow'
               rule: '!has(self.outbound) || !has(self.outbound.replays) || self.outbound.replays == ''Allow'' || !has(self.app) || !has(self.app.state.replay) || self.app.state.replay == ''Strict'''
+            - message: 'outbound.relay: the members in other clusters need a relay that all of them trust; deploy one as in examples/kubernetes/relay.yaml, and set its address and publicKey'
+              rule: '!has(self.outbound) || !has(self.outbound.upstreams) || has(self.outbound.relay) || size(self.outbound.upstreams) == 0 || !has(self.members) || size(self.members) == 0'
             - message: 'outbound.upstreams: the app''s environment also sets the variable of an upstream; remove it there: the app must call the upstream''s port, and not its url'
               rule: '!has(self.outbound) || !has(self.outbound.upstreams) || self.outbound.upstreams.all(u, (!has(self.app.env) || self.app.env.all(v, v.name != u.env)) && (!has(self.overrides) || self.overrides.all(o, !has(o.env) || o.env.all(v, v.name != u.env))))'
             - message: 'outbound.upstreams: a Durable app cannot make outcalls; remove them and call from a worker, or use another state type'
@@ -2389,7 +2457,8 @@ spec:
                 description: |-
                   The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
                   `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
-                  `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
+                  `Directory` state, `SelfContained` with `Provided` determinism, and `RelayReady` with the
+                  operator's relay. `Reconciling` and
                   `Stalled` are present only while they are true, and `Restartable`, `ReplaysIsolated`,
                   `GatewayChosen`, `FieldsCurrent`, `SidecarsCurrent` and `BehaviorCurrent` only while they are
                   false. Between the switches of a `Directory` app, the message of `Ticket` is the ticket for

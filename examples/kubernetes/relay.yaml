@@ -1,4 +1,4 @@
-# The relay that sends a service's outcalls. See docs/guides/other-services.md.
+# A separately administered relay, in place of the operator's. See docs/reference/outcalls.md.
 # Apply it in a namespace of its own, whose Secrets nobody who runs a replica can read.
 # For the service `shop` in the namespace `shop`, with a relay in the namespace `payments`:
 #

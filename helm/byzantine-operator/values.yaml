@@ -43,6 +43,17 @@ sidecar:
     # -- Image digest (sha256:…). Takes precedence over the tag.
     digest: ""
 
+relay:
+  # -- Image of the byz CLI, for the relay of a service that has upstreams and no spec.outbound.relay.
+  # Its pod gets sidecar.imagePullSecrets. Changing the image replaces those pods.
+  image:
+    # -- Repository of the byz image.
+    repository: registry.invalid/byzantine/byz
+    # -- Image tag. Defaults to the chart's appVersion.
+    tag: ""
+    # -- Image digest (sha256:…). Takes precedence over the tag.
+    digest: ""
+
 upgrades:
   # -- How services get the pods of a new chart release. Automatic upgrades them in turn. With Manual,
   # each keeps its pods until it is restarted or its spec is edited.

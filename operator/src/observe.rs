@@ -13,6 +13,7 @@ pub(crate) mod network_policies;
 pub mod observed;
 pub(crate) mod pod;
 pub mod record;
+mod relay;
 pub(crate) mod revisions;
 pub(crate) mod sidecars;
 pub(crate) mod sizes;

@@ -24,6 +24,7 @@ mod outcalls;
 mod pod_template;
 mod reconfiguration;
 mod record;
+mod relay;
 mod remote;
 mod removed_replicas;
 mod replacement;
@@ -139,7 +140,10 @@ fn follow(observed: &Observed) -> Plan {
     let course = course(&situation);
     let mut wanted = objects::wanted(&situation, &course);
     remote::adapt(&situation, &mut wanted);
+    wanted.extend(relay::wanted(&situation));
+    let unwanted = relay::deletions(&situation, &wanted);
     let (mut actions, conflicts) = objects::compare(observed, wanted);
+    actions.extend(unwanted);
     legacy::replace_headless_services(&situation, &mut actions);
     actions.extend(secret::retention(observed));
     actions.extend(claims.actions.iter().cloned());

@@ -23,6 +23,7 @@ mod policy;
 mod probes;
 mod readers;
 mod references;
+pub(crate) mod relay;
 mod remote;
 mod revision;
 mod secret;

@@ -40,9 +40,9 @@ use crate::situation::{Claims, Course, Situation, Succession, Switching};
 
 use conditions::reconciling::Convergence;
 use conditions::{
-    BEHAVIOR_CURRENT, Conditions, GATEWAY_CHOSEN, REPLAYS_ISOLATED, RESTARTABLE, behavior_current,
-    degraded, directories_agree, faults_independent, gateway_chosen, keys_pinned, members_agree,
-    quorum_available, replies_agree, restartable, ticket,
+    BEHAVIOR_CURRENT, Conditions, GATEWAY_CHOSEN, RELAY_READY, REPLAYS_ISOLATED, RESTARTABLE,
+    behavior_current, degraded, directories_agree, faults_independent, gateway_chosen, keys_pinned,
+    members_agree, quorum_available, relay_ready, replies_agree, restartable, ticket,
 };
 use verdict::Verdict;
 
@@ -158,6 +158,9 @@ pub(crate) fn status(
     }
     if let Some(verdict) = gateway_chosen::chosen(situation) {
         conditions.set(GATEWAY_CHOSEN, &verdict);
+    }
+    if let Some(verdict) = relay_ready::ready(situation) {
+        conditions.set(RELAY_READY, &verdict);
     }
     if let Some(verdict) = behavior_current::current(&inputs) {
         conditions.set(BEHAVIOR_CURRENT, &verdict);

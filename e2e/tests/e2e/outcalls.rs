@@ -1,4 +1,4 @@
-//! Outcalls through the example relay, in another namespace.
+//! Outcalls through the operator's relay, and through the example relay in another namespace.
 
 use byzantine_e2e::payer::Follower;
 use byzantine_e2e::service::LIMIT;
@@ -127,4 +127,49 @@ async fn the_example_relay_sends_each_outcall_once_and_no_replay_repeats_it() {
         service.comes_to("RepliesAgree", "NoDivergence").status,
         "True"
     );
+}
+
+/// Pays until the provider responds, and returns its number of the payment.
+async fn pay_at_last(client: &mut Follower, key: &str) -> Value {
+    for attempt in 0..120 {
+        let paid = pay(client, &format!("{key}-{attempt}")).await;
+        if paid != "status 504" {
+            return paid;
+        }
+        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    }
+    panic!("no outcall reaches the provider");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long"]
+async fn the_operators_relay_alone_has_the_credential_and_returns_with_a_new_key() {
+    let shop = Namespace::new("e2e-own-relay");
+    let (cluster, namespace) = (shop.cluster(), shop.name());
+    let mut manifest = manifest(&shop, &shop, "");
+    let outbound = manifest["spec"]["outbound"]
+        .as_object_mut()
+        .expect("it is an object");
+    outbound.remove("relay");
+    outbound["upstreams"][0]["credential"]["secretKeyRef"] =
+        json!({"name": "payments", "key": "key"});
+    create(
+        &shop,
+        "Secret",
+        "payments",
+        "stringData",
+        json!({"key": CREDENTIAL}),
+    );
+    start_provider(&shop);
+    let service = Service::apply(cluster, &manifest);
+    service.ready();
+    cluster.wait(namespace, "pod/provider", "condition=Ready", LIMIT);
+    let mut client = Follower::of(&service);
+    assert_eq!(pay_at_last(&mut client, "first").await, 1);
+    assert_eq!(service.comes_to("RelayReady", "Relaying").status, "True");
+    let replica = service.find_pod(0).expect("it runs");
+    assert!(!replica["spec"]["volumes"].to_string().contains("payments"));
+
+    cluster.kubectl(&["delete", "pod", "shop-relay-0", "-n", namespace]);
+    assert_eq!(pay_at_last(&mut client, "second").await, 2);
 }

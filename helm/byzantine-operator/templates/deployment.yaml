@@ -56,6 +56,9 @@ spec:
             - {name: OPERATOR_NAME, value: {{ include "byzantine-operator.name" . }}}
             - {name: WATCH_NAMESPACES, value: {{ uniq .Values.watchNamespaces | join "," | quote }}}
             - {name: SIDECAR_IMAGE, value: {{ include "byzantine-operator.image" (list .Values.sidecar.image .Chart.AppVersion) | quote }}}
+            {{- with (.Values.relay).image }}
+            - {name: RELAY_IMAGE, value: {{ include "byzantine-operator.image" (list . $.Chart.AppVersion) | quote }}}
+            {{- end }}
             {{- $pullSecrets := list }}
             {{- range .Values.sidecar.imagePullSecrets }}
             {{- $pullSecrets = append $pullSecrets .name }}

@@ -142,7 +142,7 @@ impl Cluster {
         deleted.map(drop).map_err(|source| failed(what(), source))
     }
 
-    /// Whether a pod is already terminating, and its `StatefulSet` now mounts another ledger claim.
+    /// Whether a pod is already terminating, and is a relay's, or its `StatefulSet` now mounts another ledger claim.
     /// Only then is a forced deletion safe, because the old pod may still run when the new one
     /// starts.
     async fn is_superseded(&self, namespace: &str, name: &str) -> Result<bool, OperatorError> {
@@ -151,6 +151,9 @@ impl Cluster {
         let Some((pod, set)) = pod.zip(name.strip_suffix("-0")) else {
             return Ok(false);
         };
+        if pod.label(names::RELAY_LABEL).is_some() {
+            return Ok(true);
+        }
         let set = self
             .named(namespace, Kind::StatefulSet, set.to_owned())
             .await?;

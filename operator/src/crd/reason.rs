@@ -214,6 +214,17 @@ reasons! {
 }
 
 reasons! {
+    /// The reasons of the Condition `RelayReady`.
+    RelayReason:
+    /// The operator's relay runs, and the members have agreed on its key.
+    Relaying,
+    /// Its pod is starting, or its key is being agreed.
+    RelayStarting,
+    /// It cannot run.
+    RelayFailed,
+}
+
+reasons! {
     /// The reasons of the Condition `Ticket`.
     TicketReason:
     /// The message is the ticket for the next `spec.exec` or `spec.purge`.

@@ -81,7 +81,8 @@ pub struct Status {
     pub replacing: Option<Replacement>,
     /// The conditions `Ready`, `QuorumAvailable`, `Progressing`, `Degraded`, `KeysPinned`,
     /// `RepliesAgree`, `FaultsIndependent` and `LedgerBounded`, `DirectoriesAgree` with
-    /// `Directory` state, and `SelfContained` with `Provided` determinism. `Reconciling` and
+    /// `Directory` state, `SelfContained` with `Provided` determinism, and `RelayReady` with the
+    /// operator's relay. `Reconciling` and
     /// `Stalled` are present only while they are true, and `Restartable`, `ReplaysIsolated`,
     /// `GatewayChosen`, `FieldsCurrent`, `SidecarsCurrent` and `BehaviorCurrent` only while they are
     /// false. Between the switches of a `Directory` app, the message of `Ticket` is the ticket for

@@ -25,7 +25,11 @@ pub(super) fn wanted(situation: &Situation<'_>, course: &Course) -> Vec<Object> 
     objects.extend(later.map(|membership| render::epoch_config_map(subject, membership)));
     let gateway = situation.gateway();
     if gateway != Gateway::Unmanaged {
-        objects.push(render::network_policy(subject, gateway == Gateway::Open));
+        objects.push(render::network_policy(
+            subject,
+            gateway == Gateway::Open,
+            situation.has_own_relay(),
+        ));
     }
     let mut configs: Vec<&str> = Vec::new();
     for ordinal in situation.local() {

@@ -10,7 +10,7 @@ use crate::action::Action;
 use crate::enrolment::MEMBERSHIP_KEY;
 use crate::observe::observed::Observed;
 use crate::observe::record::Record;
-use crate::render::{Revision, seed};
+use crate::render::{Revision, relay, seed};
 use crate::shared::names;
 use crate::shared::object::{Existing, Kind, Object, compact};
 
@@ -55,6 +55,7 @@ fn is_own(observed: &Observed, record: &Record, kind: Kind, existing: &Existing)
     };
     let is_shared = name == service || name == seed::name(&service);
     match kind {
+        _ if relay::object_names(&service).contains(&(kind, name.to_owned())) => true,
         Kind::ConfigMap => is_own_config_map(&service, record, existing),
         // A StatefulSet's own revisions have the same labels, so check the content.
         Kind::ControllerRevision => Revision::kept(existing).is_some(),

@@ -7,6 +7,7 @@
 use std::borrow::Cow;
 
 use byzantine_config::Outbound;
+use byzantine_proof::Outcalls;
 use byzantine_resource::{DurationText, EnvironmentVariable, MAX_REPLICAS, Relay, Spec, Upstream};
 use serde::Deserialize;
 
@@ -60,13 +61,29 @@ pub(super) fn keep_ports(
 }
 
 impl Situation<'_> {
-    /// Whether the configuration's outcall settings differ from the spec, and all local sidecars
-    /// already have the spec's upstreams.
-    pub(super) fn outcalls_are_due(&self) -> bool {
-        let current = self.pinned.configuration.as_ref();
-        if current.is_none_or(|it| it.outcalls() == self.wanted_outcalls().as_ref()) {
-            return false;
+    /// The outcall settings that the configuration should have next. It gets those of the spec once all
+    /// local sidecars have its upstreams, and a new key of the operator's relay at once.
+    pub(super) fn next_outcalls(&self) -> Option<Outcalls> {
+        let (agreed, key) = (self.agreed_outcalls(), self.relay_key()?);
+        if self.have_ports() {
+            // The spec is valid.
+            return self.observed.service.spec.outbound.agreed(key).ok()?;
         }
+        let key = if self.has_own_relay() {
+            key
+        } else {
+            *agreed?.relay()
+        };
+        Outcalls::new(key, agreed?.paths().to_vec(), agreed?.upstreams().to_vec()).ok()
+    }
+
+    /// Whether those differ from the current ones.
+    pub(super) fn outcalls_are_due(&self) -> bool {
+        self.pinned.configuration.is_some()
+            && self.agreed_outcalls() != self.next_outcalls().as_ref()
+    }
+
+    fn have_ports(&self) -> bool {
         let wanted = names(&(&self.observed.service.spec.outbound).into());
         self.local().all(|ordinal| {
             let pod = self.pods.get(&ordinal);

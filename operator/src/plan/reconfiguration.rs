@@ -128,7 +128,7 @@ fn successor(
         Intent::Schedules => schedules(situation)
             .map(Change::Schedules)
             .ok_or(Blocker::Invalid(SuccessionError::Unchanged)),
-        Intent::Outcalls => Ok(Change::Outcalls(situation.wanted_outcalls().map(Box::new))),
+        Intent::Outcalls => Ok(Change::Outcalls(situation.next_outcalls().map(Box::new))),
     };
     let next = change.and_then(|change| current.successor(change).map_err(Blocker::Invalid));
     match next {

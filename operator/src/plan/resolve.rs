@@ -1,10 +1,11 @@
 //! Resolves the spec before planning: folds in a pod template or the adopted Deployment, and
-//! replaces references to `ConfigMap`s with immutable copies.
+//! replaces references to `ConfigMap`s with immutable copies. It also names the operator's relay, with
+//! an empty key.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use byzantine_resource::{Problem, Spec, StateType};
+use byzantine_resource::{Problem, Relay, Spec, StateType};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
@@ -38,12 +39,16 @@ pub(crate) fn resolve<'a>(
     let spec = &mut service.spec.0;
     let (mut parts, volume) = fold(spec, workload, record)?;
     spec.workload_ref = None;
+    parts.extras.add_sources(&spec.app.env_from);
     parts.seed = record.and_then(|it| it.seed.clone());
     let copies = Copies::of(observed, render::originals(spec, &json!(parts.extras)));
     parts.copies.clone_from(&copies.names);
     parts.extras.connections = service.spec.app.connections;
     parts.extras.allows_direct = service.spec.outbound.allows_direct();
     let mut problems = validation::problems(&service);
+    let adopted = workload.map(Workload::place);
+    let outbound = &service.spec.outbound;
+    problems.extend(adopted.and_then(|place| outbound.credential_in(&place, &json!(parts.extras))));
     problems.extend(changed_user(observed, &service.spec));
     problems.extend(taken_name(&parts).filter(|_| service.spec.app.readers > 0));
     if !problems.is_empty() {
@@ -54,6 +59,10 @@ pub(crate) fn resolve<'a>(
     }
     add_timing_variable(&mut service.spec.0, observed);
     add_upstream_variables(&mut service.spec.0);
+    let outbound = &mut service.spec.0.outbound;
+    if !outbound.upstreams.is_empty() && outbound.relay.is_none() {
+        outbound.relay = Some(Relay::new(render::relay::address(observed.subject()), ""));
+    }
     let mut observed = Cow::Borrowed(observed);
     if service.spec != observed.service.spec {
         observed.to_mut().service = service;

@@ -13,17 +13,27 @@ use crate::shared::object::Object;
 
 /// The membership of an epoch, and the policy that verifies its proofs.
 pub fn epoch_config_map(subject: Subject<'_>, membership: &Membership) -> Object {
+    let name = names::epoch_config_map(&subject.name(), membership.epoch());
+    members_config_map(subject, name, membership, Some(true))
+}
+
+/// The same under any name.
+pub(super) fn members_config_map(
+    subject: Subject<'_>,
+    name: String,
+    membership: &Membership,
+    immutable: Option<bool>,
+) -> Object {
     let data = [
         (MEMBERSHIP_KEY.to_owned(), membership.to_text()),
         (POLICY_KEY.to_owned(), Policy::of(membership).to_string()),
     ];
     let map = ConfigMap {
         metadata: subject.metadata(),
-        immutable: Some(true),
+        immutable,
         data: Some(data.into()),
         ..ConfigMap::default()
     };
-    let name = names::epoch_config_map(&subject.name(), membership.epoch());
     Object::of(name, &map)
 }
 

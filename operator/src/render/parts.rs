@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use byzantine_resource::{Connections, Spec};
+use byzantine_resource::{Connections, EnvironmentSource, Spec};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
@@ -48,6 +48,16 @@ impl Extras {
     /// The settings that no rollout changes: `connections` and `allows_direct`.
     pub(crate) const fn switched(&self) -> (Connections, bool) {
         (self.connections, self.allows_direct)
+    }
+
+    /// Adds `spec.app.envFrom` after that of a pod template, over which it thus wins.
+    pub(crate) fn add_sources(&mut self, sources: &[EnvironmentSource]) {
+        for source in sources {
+            append(
+                self.app.entry("envFrom").or_insert(Value::Null),
+                json!(source),
+            );
+        }
     }
 
     /// Adds them to a replica's pod spec.

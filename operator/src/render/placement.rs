@@ -58,9 +58,13 @@ pub(super) fn own_spread(subject: Subject<'_>) -> Value {
 /// Makes a pod prefer a node without another replica. The spread constraints do not suffice: the
 /// scheduler applies neither to a node that has no zone label.
 pub(super) fn prefer_own_node(pod: &mut Value, subject: Subject<'_>) {
-    if is_spread_by_user(subject) {
-        return;
+    if !is_spread_by_user(subject) {
+        pod["affinity"]["podAntiAffinity"] = away_from_replicas(subject);
     }
+}
+
+/// The anti-affinity that prefers a node without any of the service's replicas.
+pub(super) fn away_from_replicas(subject: Subject<'_>) -> Value {
     let term = WeightedPodAffinityTerm {
         weight: 100,
         pod_affinity_term: PodAffinityTerm {
@@ -69,10 +73,10 @@ pub(super) fn prefer_own_node(pod: &mut Value, subject: Subject<'_>) {
             ..PodAffinityTerm::default()
         },
     };
-    pod["affinity"]["podAntiAffinity"] = json!(PodAntiAffinity {
+    json!(PodAntiAffinity {
         preferred_during_scheduling_ignored_during_execution: Some(vec![term]),
         ..PodAntiAffinity::default()
-    });
+    })
 }
 
 /// Keeps a pod away from a node.

@@ -135,7 +135,7 @@ fn annotations(given: &BTreeMap<String, String>) -> BTreeMap<String, String> {
 }
 
 /// A cluster that assigns the IDs refuses a pod that names others.
-fn pod_security(is_assigned: bool) -> PodSecurityContext {
+pub(super) fn pod_security(is_assigned: bool) -> PodSecurityContext {
     let id = (!is_assigned).then_some(USER.into());
     PodSecurityContext {
         run_as_non_root: Some(true),
@@ -148,7 +148,7 @@ fn pod_security(is_assigned: bool) -> PodSecurityContext {
     }
 }
 
-fn container_security() -> SecurityContext {
+pub(super) fn container_security() -> SecurityContext {
     SecurityContext {
         allow_privilege_escalation: Some(false),
         read_only_root_filesystem: Some(true),
@@ -160,7 +160,7 @@ fn container_security() -> SecurityContext {
     }
 }
 
-fn container_port(name: &str, port: u32) -> ContainerPort {
+pub(super) fn container_port(name: &str, port: u32) -> ContainerPort {
     ContainerPort {
         name: Some(name.to_owned()),
         container_port: specs::int32(port),

@@ -9,7 +9,7 @@ use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec}
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::specs::{self, entry, ingress, matching};
-use super::{Subject, seed};
+use super::{Subject, relay, seed};
 use crate::shared::names;
 use crate::shared::object::Object;
 
@@ -36,9 +36,9 @@ pub(crate) fn budget_for(subject: Subject<'_>, replicas: u32) -> Object {
 }
 
 /// Peers for members, the administration for the operator and for namespaces that are marked for it,
-/// the app for nobody, and the gateway for anyone if it `is_open`. The tunnel of an ambient mesh leads
-/// to every port, so it admits those whom any other port admits.
-pub(crate) fn network_policy(subject: Subject<'_>, is_open: bool) -> Object {
+/// the app for nobody, and the gateway for anyone if it `is_open`, or else for the operator's relay. The
+/// tunnel of an ambient mesh leads to every port, so it admits those whom any other port admits.
+pub(crate) fn network_policy(subject: Subject<'_>, is_open: bool, has_relay: bool) -> Object {
     let members = names::selector(&subject.name());
     let monitoring = NetworkPolicyPeer {
         namespace_selector: Some(matching(entry(names::MONITORING_LABEL, "true"))),
@@ -47,8 +47,11 @@ pub(crate) fn network_policy(subject: Subject<'_>, is_open: bool) -> Object {
     let peers = vec![specs::pods(members.clone())];
     let administrators = vec![operator(subject), monitoring];
     let seeds = vec![specs::pods(entry(seed::LABEL, &subject.name()))];
-    let tunnelled = (!is_open).then(|| [&peers[..], &administrators, &seeds].concat());
-    let mut rules = Vec::from_iter(is_open.then(|| ingress(names::HTTP_PORT, None)));
+    let relay = Vec::from_iter(has_relay.then(|| specs::pods(relay::selector(subject))));
+    let tunnelled = (!is_open).then(|| [&peers[..], &administrators, &seeds, &relay].concat());
+    let clients =
+        (is_open || has_relay).then(|| ingress(names::HTTP_PORT, (!is_open).then_some(relay)));
+    let mut rules = Vec::from_iter(clients);
     rules.extend([
         ingress(names::MESH_TUNNEL_PORT, tunnelled),
         ingress(names::PEER_PORT, Some(peers)),

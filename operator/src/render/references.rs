@@ -54,5 +54,11 @@ fn visit(value: &mut Value, found: &mut impl FnMut(&mut String, bool)) {
 /// The `ConfigMap`s that a spec and a pod spec refer to, each with whether it is optional.
 pub(crate) fn originals(spec: &Spec, pod: &Value) -> BTreeMap<String, bool> {
     let overrides: Vec<_> = spec.overrides.iter().map(|it| &it.env).collect();
-    config_maps(json!([spec.app.env, spec.app.files, overrides, pod]))
+    config_maps(json!([
+        spec.app.env,
+        spec.app.env_from,
+        spec.app.files,
+        overrides,
+        pod
+    ]))
 }

@@ -47,7 +47,7 @@ fn add_variables(env: &mut Value, given: &[EnvironmentVariable]) {
 }
 
 /// Adds the secrets for the default sidecar image after the service's own.
-fn add_pull_secrets(pod: &mut Value, settings: &Settings) {
+pub(super) fn add_pull_secrets(pod: &mut Value, settings: &Settings) {
     for name in &settings.sidecar_pull_secrets {
         let secret = json!(LocalObjectReference { name: name.clone() });
         let listed = &mut pod["imagePullSecrets"];

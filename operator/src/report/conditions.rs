@@ -14,6 +14,7 @@ mod progressing;
 pub(super) mod quorum_available;
 mod ready;
 pub(crate) mod reconciling;
+pub(super) mod relay_ready;
 pub(super) mod replies_agree;
 pub(super) mod restartable;
 pub(super) mod self_contained;
@@ -57,6 +58,9 @@ pub(super) const BEHAVIOR_CURRENT: &str = "BehaviorCurrent";
 
 /// Present while another network policy is involved, and the spec does not say who may reach the gateway.
 pub(super) const GATEWAY_CHOSEN: &str = "GatewayChosen";
+
+/// Present while the operator runs a relay.
+pub(super) const RELAY_READY: &str = "RelayReady";
 
 /// Builds the conditions of a new status from those of the previous one.
 pub(super) struct Conditions<'a> {
@@ -113,6 +117,7 @@ impl<'a> Conditions<'a> {
                 TICKET_CONDITION,
                 BEHAVIOR_CURRENT,
                 GATEWAY_CHOSEN,
+                RELAY_READY,
             ]
             .contains(&old.type_.as_str());
             if !is_transient && self.new.iter().all(|new| new.type_ != old.type_) {

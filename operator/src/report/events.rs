@@ -10,6 +10,7 @@ use super::conditions::{
 use super::{PruningReason, Reason};
 use crate::action::Note;
 use crate::crd::Status;
+use crate::crd::reason::RelayReason;
 use crate::crd::status::{Member, MemberState};
 
 /// An Event holds at most 1 kB of message.
@@ -136,6 +137,7 @@ fn note(old: &Status, new: &Status, condition: &Condition) -> Note {
     let was_ready = old.condition("Ready").is_some_and(|it| it.status == "True");
     let is_placed = !was_ready && (Reason::SharedNode.is(cause) || Reason::SharedZone.is(cause));
     let is_calm = CALM.iter().any(|it| it.is(cause)) || CALM_PRUNING.iter().any(|it| it.is(cause))
+        || RelayReason::RelayStarting.is(cause)
         // Every upgrade to a release with a new behavior version passes through it.
         || condition.type_ == BEHAVIOR_CURRENT;
     let (kind, message) = (&condition.type_, &condition.message);

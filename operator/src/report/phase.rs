@@ -1,5 +1,6 @@
 //! `status.phase`, which summarizes the conditions in one word.
 
+use super::conditions::RELAY_READY;
 use super::{Inputs, Reason};
 use crate::crd::Status;
 use crate::crd::status::Phase;
@@ -7,6 +8,11 @@ use crate::crd::status::Phase;
 /// Whether the service is unhealthy or changing, so that its status is likely to change soon.
 pub(crate) fn is_unsettled(status: &Status) -> bool {
     let well = status.phase == Some(Phase::Ready) || status.phase == Some(Phase::Paused);
+    // No watch reports the changes of the relay's pod.
+    let well = well
+        && status
+            .condition(RELAY_READY)
+            .is_none_or(|it| it.status == "True");
     !well || status.ready_replicas < status.replicas || status.successor().is_some()
 }
 

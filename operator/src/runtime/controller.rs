@@ -88,6 +88,7 @@ impl Context {
         let environment = self.environment.clone();
         Settings {
             sidecar_image: environment.sidecar_image,
+            relay_image: environment.relay_image,
             sidecar_pull_secrets: environment.sidecar_pull_secrets,
             operator: environment.name,
             namespace: environment.namespace,

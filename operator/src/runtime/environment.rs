@@ -19,6 +19,8 @@ pub struct Environment {
     pub sidecar_image: String,
     /// `SIDECAR_PULL_SECRETS`: pull secrets for every replica's pod, separated by commas.
     pub sidecar_pull_secrets: Vec<String>,
+    /// `RELAY_IMAGE`: the image of `byz`, for the relays that the operator runs.
+    pub relay_image: String,
     /// `CLUSTER_DOMAIN`: the cluster's DNS suffix.
     pub cluster_domain: String,
     /// `LOG_LEVEL`: the most verbose level that is logged.
@@ -50,6 +52,7 @@ impl Environment {
             watch_namespaces: list("WATCH_NAMESPACES"),
             sidecar_image: needed("SIDECAR_IMAGE", "the default sidecar image")?,
             sidecar_pull_secrets: list("SIDECAR_PULL_SECRETS"),
+            relay_image: or("RELAY_IMAGE", ""),
             cluster_domain: or("CLUSTER_DOMAIN", "cluster.local"),
             log_level: or("LOG_LEVEL", "info"),
             log_json: or("LOG_FORMAT", "json") != "text",

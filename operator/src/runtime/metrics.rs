@@ -212,6 +212,7 @@ mod tests {
             secret_refusal: None,
             settings: Settings {
                 sidecar_image: String::new(),
+                relay_image: String::new(),
                 sidecar_pull_secrets: Vec::new(),
                 operator: String::new(),
                 namespace: String::new(),

@@ -9,6 +9,8 @@ pub struct Settings {
     pub sidecar_image: String,
     /// The names of the pull secrets that every replica's pod gets.
     pub sidecar_pull_secrets: Vec<String>,
+    /// The image of `byz`, for the relays that the operator runs. Empty if the installation has none.
+    pub relay_image: String,
     /// The name of the operator's own objects, its Service among them.
     pub operator: String,
     /// The namespace in which the operator runs.

@@ -47,10 +47,11 @@ fn changes() -> Vec<Case> {
 const LEFT_TO_KUBERNETES: [&str; 1] = ["app-resources-as-a-list"];
 
 /// Mistakes in fields that `byz run` does not need.
-const ONLY_IN_PODS: [&str; 6] = [
+const ONLY_IN_PODS: [&str; 7] = [
     "app-launcher-with-files-in-tmp",
     "app-launcher-without-command",
-    "outbound-without-relay",
+    "outbound-credential-without-secret",
+    "outbound-members-without-relay",
     "state-directory-with-files-inside",
     "state-directory-without-command",
     "state-directory-without-path",

@@ -44,6 +44,7 @@ fn observed(manifest: &str) -> Observed {
         secret_refusal: None,
         settings: Settings {
             sidecar_image: "byzantine/sidecar:dev".to_owned(),
+            relay_image: "byzantine/byz:dev".to_owned(),
             sidecar_pull_secrets: Vec::new(),
             operator: "byzantine-operator".to_owned(),
             namespace: "byzantine-system".to_owned(),

@@ -27,6 +27,7 @@ const CONDITIONS: &[&str] = &[
     "SidecarsCurrent",
     "BehaviorCurrent",
     "GatewayChosen",
+    "RelayReady",
     "Ticket",
 ];
 
@@ -60,6 +61,8 @@ fn every_reason_has_an_entry_and_every_entry_a_reason() {
     let reasons = reasons.chain(current.map(|reason| format!("{reason:?}")));
     let gateway = byzantine_operator::crd::reason::GatewayReason::ALL.iter();
     let reasons = reasons.chain(gateway.map(|reason| format!("{reason:?}")));
+    let relay = byzantine_operator::crd::reason::RelayReason::ALL.iter();
+    let reasons = reasons.chain(relay.map(|reason| format!("{reason:?}")));
     let ticket = byzantine_operator::crd::reason::TicketReason::ALL.iter();
     let reasons = reasons.chain(ticket.map(|reason| format!("{reason:?}")));
     let entries = entries(&runbook).into_iter().map(str::to_owned);

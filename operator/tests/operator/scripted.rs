@@ -31,6 +31,7 @@ mod readers;
 mod reapply;
 mod reconfiguration;
 mod refusal;
+mod relay;
 mod remote;
 mod replay;
 mod retained_secret;

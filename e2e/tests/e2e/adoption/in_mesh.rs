@@ -33,7 +33,7 @@ fn export(service: &Service, desk: &Path, policy: &str) {
     print!("{}{}", exported.output, exported.errors);
     says(&exported, 0, &["lack no later write", "agreed by"]);
     let words = ["export", &saved, "--backup", &online, "-i", &identity];
-    let exported = byz([&words[..], &["--policy", policy]].concat());
+    let exported = byz([&words[..], &["--policy", policy, "--no-snapshot"]].concat());
     says(&exported, 0, &["is trusted"]);
     for (directory, name) in [(&live, "before"), (&live, "saved"), (&saved, "before")] {
         let text = std::fs::read_to_string(format!("{directory}/{name}-1.0.tar.gz"));

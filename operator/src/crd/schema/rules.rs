@@ -445,10 +445,28 @@ const RULES: &[(&str, &str, &str)] = &[
          list the paths of the requests that make outcalls, such as `/api/topups`",
     ),
     (
+        "spec",
+        "!has(self.outbound) || !has(self.outbound.upstreams) || has(self.outbound.relay) \
+         || size(self.outbound.upstreams) == 0 || !has(self.members) || size(self.members) == 0",
+        "outbound.relay: the members in other clusters need a relay that all of them trust; deploy \
+         one as in examples/kubernetes/relay.yaml, and set its address and publicKey",
+    ),
+    (
         "spec.outbound",
-        "!has(self.upstreams) || size(self.upstreams) == 0 || has(self.relay)",
-        "outbound.relay: outcalls need a relay, which the operator does not deploy; deploy one as \
-         in examples/kubernetes/relay.yaml, and set its address and publicKey",
+        "!has(self.upstreams) || has(self.relay) \
+         || self.upstreams.all(u, !has(u.credential) || has(u.credential.secretKeyRef))",
+        "outbound.upstreams: the operator's relay takes its credentials from Secrets; add \
+         `secretKeyRef: {name: SECRET, key: KEY}` to each credential",
+    ),
+    (
+        "spec.outbound.upstreams[].credential",
+        "has(self.file) || has(self.secretKeyRef)",
+        "outbound.upstreams: a credential names no secret; set file, secretKeyRef or both",
+    ),
+    (
+        "spec.app.envFrom[]",
+        "has(self.configMapRef) != has(self.secretRef)",
+        "app.envFrom: each item needs one source; set either configMapRef or secretRef",
     ),
     (
         "spec.outbound.upstreams",

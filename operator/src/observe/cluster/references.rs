@@ -61,6 +61,15 @@ pub(crate) fn referenced(observed: &Observed) -> BTreeSet<(Kind, String)> {
     let pod = workload.map_or(inline, Workload::pod);
     let originals = render::originals(spec, pod).into_keys();
     let mut names: BTreeSet<_> = originals.map(|it| (Kind::ConfigMap, it)).collect();
+    let name = observed.service.name_any();
+    if (!spec.outbound.upstreams.is_empty() && spec.outbound.relay.is_none())
+        || observed.has_relay_objects()
+    {
+        // Those that exist with the service's label are listed. Any other is a conflict.
+        let unlisted = render::relay::object_names(&name).into_iter();
+        names.extend(unlisted.filter(|(kind, it)| observed.object(*kind, it).is_none()));
+        names.insert((Kind::Pod, crate::shared::names::relay_pod(&name)));
+    }
     let reference = spec.workload_ref.as_ref();
     names.extend(reference.map(|it| (Kind::Deployment, it.name.clone())));
     if reference.is_some() || Record::object(observed).is_some() {

@@ -28,7 +28,7 @@ pub(super) fn ready(inputs: &Inputs<'_>) -> Verdict {
     if inputs.is_member() && voting(inputs) >= quorum && ready >= quorum {
         if inputs.situation.awaits_outcalls() && !was_serving(inputs) {
             let message = "the members have not agreed on spec.outbound yet, so outcalls would \
-                           fail. Next: if this persists, see the Progressing condition";
+                           fail. Next: if this persists, see the conditions RelayReady and Progressing";
             return Verdict::no(Reason::Starting, message);
         }
         let unwell = match ready.saturating_sub(inputs.active()) {

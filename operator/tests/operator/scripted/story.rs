@@ -205,6 +205,7 @@ impl Story {
                 settings: Settings {
                     sidecar_pull_secrets: Vec::new(),
                     sidecar_image: self.sidecar_image.to_owned(),
+                    relay_image: "byz:1".to_owned(),
                     operator: "byzantine-operator".to_owned(),
                     namespace: "byzantine-system".to_owned(),
                     authority: "a certificate".to_owned(),
