@@ -1,8 +1,8 @@
 """Makes the calls that `POST /CLIENT` lists, with a new client that keeps cookies.
 
-Each line of the body is `METHOD VARIABLE TARGET`. Each line of the response is `error`, or has the status,
-the length of the content, and the fields Retry-After and, for HEAD, Content-Length. Calls to `FIRST` have the key in
-`KEY`. The apps beside this one do the same.
+Each line of the body is `METHOD VARIABLE TARGET`. Each line of the response is `error`, or has the
+status, the length of the content, and the fields Retry-After and, for HEAD, Content-Length. Calls
+to `FIRST` have the key in `KEY`. The apps beside this one do the same.
 """
 
 import os
@@ -16,8 +16,8 @@ from urllib.request import HTTPCookieProcessor, Request, build_opener
 import requests
 import urllib3
 
-type Response = tuple[int, bytes, Mapping[str, str] | Message]
-type Send = Callable[[str, str, bytes | None, dict[str, str]], Response]
+Response = tuple[int, bytes, Mapping[str, str] | Message]
+Send = Callable[[str, str, bytes | None, dict[str, str]], Response]
 
 
 def with_urllib() -> Send:

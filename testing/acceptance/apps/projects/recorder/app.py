@@ -19,7 +19,8 @@ class Recorder(BaseHTTPRequestHandler):
         if self.path.startswith("/pay"):
             name = "-".join(["marker", "of", "an", "outcall"])
             charge = json.dumps({"note": name, "padding": len(body) // 2}).encode()
-            receipt = urlopen(f"{os.environ['PAYMENTS_URL']}/charges?{name}", charge).read().decode()
+            url = f"{os.environ['PAYMENTS_URL']}/charges?{name}"
+            receipt = urlopen(url, charge).read().decode()
             note = " ".join([self.path, self.headers["x-note"], name, receipt, body])
             DATABASE.execute("INSERT INTO notes VALUES (?)", [note])
         elif self.path == "/forget":
