@@ -223,8 +223,10 @@ spec:
                             name:
                               description: Its name.
                               maxLength: 253
-                              minLength: 1
                               type: string
+                              x-kubernetes-validations:
+                              - message: an object's name must have 1 to 253 characters from a-z, 0-9, - and ., and start and end with a letter or digit; use the metadata.name of the Secret or ConfigMap, such as `payments`
+                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                             optional:
                               description: Whether the app starts without it. Defaults to false.
                               type: boolean
@@ -241,8 +243,10 @@ spec:
                             name:
                               description: Its name.
                               maxLength: 253
-                              minLength: 1
                               type: string
+                              x-kubernetes-validations:
+                              - message: an object's name must have 1 to 253 characters from a-z, 0-9, - and ., and start and end with a letter or digit; use the metadata.name of the Secret or ConfigMap, such as `payments`
+                                rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                             optional:
                               description: Whether the app starts without it. Defaults to false.
                               type: boolean
@@ -1075,13 +1079,17 @@ spec:
                                 key:
                                   description: The key.
                                   maxLength: 253
-                                  minLength: 1
                                   type: string
+                                  x-kubernetes-validations:
+                                  - message: a Secret's key must have 1 to 253 characters from letters, digits, -, _ and .; use one of the keys in the Secret's data, such as `authorization`
+                                    rule: self.matches('^[-._a-zA-Z0-9]+$')
                                 name:
                                   description: The name of the Secret.
                                   maxLength: 253
-                                  minLength: 1
                                   type: string
+                                  x-kubernetes-validations:
+                                  - message: an object's name must have 1 to 253 characters from a-z, 0-9, - and ., and start and end with a letter or digit; use the metadata.name of the Secret or ConfigMap, such as `payments`
+                                    rule: self.matches('^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$')
                               required:
                               - key
                               - name

@@ -32,6 +32,7 @@ pub(crate) mod seed_pods;
 mod service;
 mod specs;
 mod state_directory;
+mod upstream_hosts;
 mod verbatim;
 mod workload;
 mod writable;

@@ -220,7 +220,7 @@ pub struct EnvironmentSource {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ObjectName {
     /// Its name.
-    #[schemars(length(min = 1, max = 253))]
+    #[schemars(extend("format" = "object-name"))]
     pub name: String,
     /// Whether the app starts without it. Defaults to false.
     #[serde(default, skip_serializing_if = "Option::is_none")]

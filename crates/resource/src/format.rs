@@ -173,6 +173,23 @@ static FORMATS: &[Format] = &[
         next_step: "use a name such as `wallet`",
     },
     Format {
+        name: "object-key",
+        longest: 253,
+        pattern: "^[-._a-zA-Z0-9]+$",
+        except: None,
+        why: "a Secret's key must have 1 to 253 characters from letters, digits, -, _ and .",
+        next_step: "use one of the keys in the Secret's data, such as `authorization`",
+    },
+    Format {
+        name: "object-name",
+        longest: 253,
+        pattern: "^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$",
+        except: None,
+        why: "an object's name must have 1 to 253 characters from a-z, 0-9, - and ., and start and \
+            end with a letter or digit",
+        next_step: "use the metadata.name of the Secret or ConfigMap, such as `payments`",
+    },
+    Format {
         name: "origin",
         longest: 300,
         pattern: "^([*]|https?://[a-z0-9]([-a-z0-9.]*[a-z0-9])?(:[0-9]{1,5})?)$",

@@ -103,10 +103,10 @@ pub struct Credential {
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct SecretKey {
     /// The name of the Secret.
-    #[schemars(length(min = 1, max = 253))]
+    #[schemars(extend("format" = "object-name"))]
     pub name: String,
     /// The key.
-    #[schemars(length(min = 1, max = 253))]
+    #[schemars(extend("format" = "object-key"))]
     pub key: String,
 }
 

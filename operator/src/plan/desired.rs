@@ -10,7 +10,7 @@ use byzantine_resource::{AppRollout, Connections, Http};
 use kube::ResourceExt as _;
 
 use super::legacy;
-use super::outcalls::keep_ports;
+use super::outcalls::{keep_ports, takes_hosts};
 use super::version_settings::as_version;
 use crate::crd::operation::Request;
 use crate::crd::switch::SwitchStatus;
@@ -190,7 +190,11 @@ impl<'a> History<'a> {
             ..self.subject
         };
         let has = |it: &Revision| self.revisions.named(ordinal, &it.digest()).is_some();
-        placed(subject, ordinal, app, origins, incarnations).with_optional_parts(subject, has)
+        let mut revision = placed(subject, ordinal, app, origins, incarnations);
+        if takes_hosts(self.subject.service, self.revisions) {
+            revision.add_upstream_hosts(subject);
+        }
+        revision.with_optional_parts(subject, has)
     }
 
     fn assigned(&self, ordinal: u32) -> Option<&'a Revision> {

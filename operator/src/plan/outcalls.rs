@@ -6,6 +6,7 @@
 
 use std::borrow::Cow;
 
+use byzantine_behavior::Feature;
 use byzantine_config::Outbound;
 use byzantine_proof::Outcalls;
 use byzantine_resource::{DurationText, EnvironmentVariable, MAX_REPLICAS, Relay, Spec, Upstream};
@@ -58,6 +59,14 @@ pub(super) fn keep_ports(
     if outbound.relay.is_none() {
         outbound.relay = kept.relay.map(|address| Relay::new(address, ""));
     }
+}
+
+/// Whether a stateless app gets a host for each upstream. One that has run with other URLs keeps those.
+pub(super) fn takes_hosts(service: &ByzantineService, revisions: &Revisions) -> bool {
+    let behavior = service.status.as_ref().and_then(|it| it.behavior);
+    let mut assigned = (0..MAX_REPLICAS).filter_map(|it| Some(&revisions.assigned(it)?.revision));
+    behavior.is_none_or(|it| Feature::UpstreamHosts.is_in(it))
+        && assigned.all(|it| it.has_upstream_hosts() || section(it).upstreams.is_empty())
 }
 
 impl Situation<'_> {

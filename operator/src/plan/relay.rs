@@ -1,5 +1,7 @@
 //! Runs the relay of a service that names none, for as long as any version of its app may call it.
 
+use byzantine_proof::Outcalls;
+
 use super::objects::{delete, delete_owned};
 use crate::action::Action;
 use crate::observe::pod::is_on_lost_node;
@@ -38,26 +40,38 @@ pub(super) fn deletions(situation: &Situation<'_>, wanted: &[Object]) -> Vec<Act
             it[TEMPLATE_ANNOTATION].as_str() != pod.annotation(TEMPLATE_ANNOTATION)
         });
         // Its successor has another key, so the two can never both be the service's relay.
-        let is_due = (is_stale && !pod.is_going()) || is_on_lost_node(pod, observed.now);
+        let is_replaced = is_stale && !pod.is_going() && !keeps_key(situation);
+        let is_due = is_replaced || is_on_lost_node(pod, observed.now);
         actions.extend(is_due.then(|| delete(Kind::Pod, pod)));
     }
     actions
 }
 
-/// `None` while the existing one must stay as it is: the serving version may call an upstream that
-/// the spec has lost, and a new pod's key could not be agreed during a pause or a switch.
+/// Whether the relay's pod works, and the key of another could not be agreed now.
+fn keeps_key(situation: &Situation<'_>) -> bool {
+    let observed = situation.observed;
+    observed.relay_key().is_some() && (observed.service.spec.paused || situation.is_switching())
+}
+
+/// `None` while the existing one must stay as it is, because the serving version may call an upstream
+/// that the spec has lost. It keeps its image until it is the service's turn for an upgrade.
 fn stateful_set(situation: &Situation<'_>) -> Option<Object> {
-    let (subject, spec) = (situation.subject(), &situation.observed.service.spec);
+    let (subject, upstreams) = (
+        situation.subject(),
+        &situation.observed.service.spec.outbound.upstreams,
+    );
     let agreed = situation
         .agreed_outcalls()
-        .map_or(&[][..], |it| it.upstreams());
-    let is_listed = |name: &String| spec.outbound.upstreams.iter().any(|it| it.name == *name);
-    let observed = situation.observed;
-    let exists = observed
-        .object(Kind::StatefulSet, &names::relay(&subject.name()))
-        .is_some();
-    let keeps_key = observed.relay_key().is_some() && (spec.paused || situation.is_switching());
-    let is_held = keeps_key || (exists && !agreed.iter().all(is_listed));
-    let has_work = !spec.outbound.upstreams.is_empty() && !subject.settings.relay_image.is_empty();
-    (has_work && !is_held).then(|| relay::stateful_set(subject))
+        .map_or_default(Outcalls::upstreams);
+    let is_listed = |name: &String| upstreams.iter().any(|it| it.name == *name);
+    let existing = situation
+        .observed
+        .object(Kind::StatefulSet, &names::relay(&subject.name()));
+    let is_held = existing.is_some() && !agreed.iter().all(is_listed);
+    let kept = existing.filter(|_| situation.upgrade.stage.is_waiting());
+    let kept =
+        kept.and_then(|it| it.body["spec"]["template"]["spec"]["containers"][0]["image"].as_str());
+    let image = kept.unwrap_or(&subject.settings.relay_image);
+    let has_work = !upstreams.is_empty() && !image.is_empty();
+    (has_work && !is_held).then(|| relay::stateful_set(subject, image))
 }

@@ -9,7 +9,7 @@ use k8s_openapi::api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec}
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 
 use super::specs::{self, entry, ingress, matching};
-use super::{Subject, relay, seed};
+use super::{Subject, seed};
 use crate::shared::names;
 use crate::shared::object::Object;
 
@@ -47,7 +47,8 @@ pub(crate) fn network_policy(subject: Subject<'_>, is_open: bool, has_relay: boo
     let peers = vec![specs::pods(members.clone())];
     let administrators = vec![operator(subject), monitoring];
     let seeds = vec![specs::pods(entry(seed::LABEL, &subject.name()))];
-    let relay = Vec::from_iter(has_relay.then(|| specs::pods(relay::selector(subject))));
+    let relay =
+        Vec::from_iter(has_relay.then(|| specs::pods(entry(names::RELAY_LABEL, &subject.name()))));
     let tunnelled = (!is_open).then(|| [&peers[..], &administrators, &seeds, &relay].concat());
     let clients =
         (is_open || has_relay).then(|| ingress(names::HTTP_PORT, (!is_open).then_some(relay)));

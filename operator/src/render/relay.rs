@@ -94,21 +94,16 @@ pub(crate) fn surroundings(subject: Subject<'_>, members: &Membership) -> Vec<Ob
 }
 
 /// Keeps its one pod alive. Two would each get some of the votes.
-pub(crate) fn stateful_set(subject: Subject<'_>) -> Object {
-    let mut labels = selector(subject);
-    labels.insert(
-        "app.kubernetes.io/name".to_owned(),
-        "byzantine-relay".to_owned(),
-    );
-    let metadata =
-        json!({"labels": labels, "annotations": {MANIFEST_ANNOTATION: manifest(subject)}});
-    let mut template = json!({"metadata": metadata, "spec": pod_spec(subject)});
+pub(crate) fn stateful_set(subject: Subject<'_>, image: &str) -> Object {
+    let annotations = json!({MANIFEST_ANNOTATION: manifest(subject)});
+    let metadata = json!({"labels": selector(subject), "annotations": annotations});
+    let mut template = json!({"metadata": metadata, "spec": pod_spec(subject, image)});
     template["metadata"]["annotations"][TEMPLATE_ANNOTATION] = json!(digest::short(&template));
     let name = names::relay(&subject.name());
     workload::single_pod(name, subject.metadata(), selector(subject), &template, true)
 }
 
-pub(super) fn selector(subject: Subject<'_>) -> BTreeMap<String, String> {
+fn selector(subject: Subject<'_>) -> BTreeMap<String, String> {
     specs::entry(names::RELAY_LABEL, &subject.name())
 }
 
@@ -130,7 +125,7 @@ fn manifest(subject: Subject<'_>) -> String {
     manifest.to_string()
 }
 
-fn pod_spec(subject: Subject<'_>) -> Value {
+fn pod_spec(subject: Subject<'_>, image: &str) -> Value {
     let template = &subject.service.spec.template;
     let keygen = ["keygen", "--relay", KEY, "--report=/dev/termination-log"];
     let mut pod = compact(json!({
@@ -138,19 +133,20 @@ fn pod_spec(subject: Subject<'_>) -> Value {
         "enableServiceLinks": false,
         "terminationGracePeriodSeconds": STOP_SECONDS,
         "securityContext": pod::pod_security(template.cluster_assigns_user),
+        "serviceAccountName": template.service_account_name,
         "priorityClassName": template.priority_class_name,
         "tolerations": template.tolerations,
         "imagePullSecrets": template.image_pull_secrets,
         "affinity": {"podAntiAffinity": placement::away_from_replicas(subject)},
-        "initContainers": [container(subject, KEYGEN, &keygen, &[specs::mount("key", "/run/key")])],
-        "containers": [relay_container(subject)],
+        "initContainers": [container(image, KEYGEN, &keygen, &[specs::mount("key", "/run/key")])],
+        "containers": [relay_container(subject, image)],
         "volumes": volumes(subject),
     }));
     verbatim::add_pull_secrets(&mut pod, subject.settings);
     pod
 }
 
-fn relay_container(subject: Subject<'_>) -> Value {
+fn relay_container(subject: Subject<'_>, image: &str) -> Value {
     let (name, namespace) = (subject.name(), subject.service.namespace_name());
     let gateway = format!(
         "http://{}.{namespace}.svc:{}",
@@ -173,7 +169,7 @@ fn relay_container(subject: Subject<'_>) -> Value {
         ("members", "/etc/members"),
     ];
     let mounts = mounts.map(|(volume, path)| specs::read_only_mount(volume, path));
-    let mut relay = container(subject, CONTAINER, &words, &mounts);
+    let mut relay = container(image, CONTAINER, &words, &mounts);
     relay["ports"] = json!([pod::container_port("relay", names::RELAY_PORT.into())]);
     let listens = json!({"port": names::RELAY_PORT});
     relay["startupProbe"] =
@@ -181,15 +177,10 @@ fn relay_container(subject: Subject<'_>) -> Value {
     relay
 }
 
-fn container(
-    subject: Subject<'_>,
-    name: &str,
-    words: &[&str],
-    mounts: &[impl serde::Serialize],
-) -> Value {
+fn container(image: &str, name: &str, words: &[&str], mounts: &[impl serde::Serialize]) -> Value {
     json!({
         "name": name,
-        "image": subject.settings.relay_image,
+        "image": image,
         "args": words,
         "securityContext": pod::container_security(),
         "terminationMessagePolicy": specs::QUOTE_LOG,

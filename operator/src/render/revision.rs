@@ -3,9 +3,9 @@
 //! A revision is kept whole, so that a pod that comes back is the one that was, whatever the spec
 //! or the operator say by then.
 
-use byzantine_config::{StateDirectory, Upstream};
+use byzantine_config::StateDirectory;
 use byzantine_proof::INITIAL_VERSION;
-use byzantine_resource::{Application, Cors, Determinism, DurationText, Http, StateType};
+use byzantine_resource::{Application, Cors, DurationText, Http, StateType};
 use k8s_openapi::api::apps::v1::ControllerRevision;
 use k8s_openapi::apimachinery::pkg::runtime::RawExtension;
 use serde::{Deserialize, Serialize};
@@ -83,49 +83,11 @@ impl Revision {
         subject: Subject<'_>,
         has: impl Fn(&Self) -> bool,
     ) -> Self {
-        let parts = [
-            Self::with_operating_parts,
-            Self::with_parts_for_library,
-            Self::with_upstream_hosts,
-        ];
-        for add in parts {
+        for add in [Self::with_operating_parts, Self::with_parts_for_library] {
             if has(&self) {
                 break;
             }
             self = add(self, subject);
-        }
-        self
-    }
-
-    /// Does for a stateless app without the library what that does with the upstreams' variables. Such
-    /// an app has no replay that would need the earlier ones.
-    fn with_upstream_hosts(mut self, subject: Subject<'_>) -> Self {
-        let spec = &subject.service.spec;
-        if spec.app.state.kind != StateType::None || spec.app.determinism() != Determinism::Own {
-            return self;
-        }
-        let app = containers::named_mut(&mut self.template["spec"], APP);
-        let Value::Array(env) = &mut app["env"] else {
-            return self;
-        };
-        for (upstream, host) in spec.outbound.ports().zip(Upstream::hosts()) {
-            for variable in env.iter_mut().filter(|it| it["value"] == upstream.url()) {
-                variable["value"] = json!(upstream.url_at(host));
-            }
-        }
-        let given = |name: &str| {
-            Some(
-                env.iter().find(|it| it["name"] == name)?["value"]
-                    .as_str()?
-                    .to_owned(),
-            )
-        };
-        for (name, value) in Upstream::proxy_exemptions(spec.outbound.upstreams.len(), given) {
-            match env.iter_mut().find(|it| it["name"] == name) {
-                Some(own) if own["valueFrom"].is_null() => own["value"] = json!(value),
-                Some(_) => {}
-                None => env.push(json!(specs::variable(&name, &value))),
-            }
         }
         self
     }

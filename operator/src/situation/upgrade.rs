@@ -3,6 +3,7 @@
 use super::{Course, Situation, Step};
 use crate::crd::upgrade::{UpgradeStage, UpgradeStatus};
 use crate::observe::observed::Observed;
+use crate::observe::pod::{PodView, Trouble};
 
 impl Situation<'_> {
     /// The service's place in the upgrade queue, given the progress of its rollout.
@@ -12,7 +13,15 @@ impl Situation<'_> {
             return upgrade;
         }
         let was_down = course.replacing.as_ref().is_some_and(|it| it.was_down);
+        let relay = self
+            .observed
+            .relay_pod()
+            .and_then(|it| PodView::of(it).trouble);
         upgrade.stage = match course.step {
+            // The next service would lose its relay too.
+            Step::UpToDate if matches!(relay, Some(Trouble::ImagePull { .. })) => {
+                UpgradeStage::Running
+            }
             Step::UpToDate => return current(self.observed),
             Step::Failed { .. } => UpgradeStage::Failed,
             Step::Overdue(_) if !was_down => UpgradeStage::Failed,

@@ -51,8 +51,10 @@ impl Mismatch {
         known: &'a Map<String, Value>,
     ) -> (Self, Option<&'a str>) {
         // The other fields of that name would give the secret to every replica.
-        if location::display(path).ends_with("].credential.value") {
-            let next_step = "write it into a file that only the relay can read, and set `file`";
+        let is_of_app = ["value", "valueFrom", "secret", "secretRef"].contains(&name);
+        if is_of_app && location::display(path).contains("].credential.") {
+            let next_step = "name a Secret's key in `secretKeyRef`, or a file that only the relay can \
+                             read in `file`";
             return (
                 Self::new("a manifest never holds a credential", next_step),
                 None,
@@ -79,8 +81,16 @@ impl Mismatch {
         (Self::new("unknown field", next_step), similar)
     }
 
-    pub(super) fn at(self, path: &[Step]) -> Self {
+    pub(super) fn at(mut self, path: &[Step]) -> Self {
         let path = location::display(path);
+        // A secret may have been pasted there.
+        if let Some(found) = self
+            .why
+            .find(", found")
+            .filter(|_| path.contains("].credential"))
+        {
+            self.why.truncate(found);
+        }
         Self { path, ..self }
     }
 

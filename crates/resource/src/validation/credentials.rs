@@ -70,6 +70,28 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_mistaken_credential_is_refused_and_not_repeated() {
+        for source in [
+            "secretKeyRef: Bearer sk_1",
+            "secretKeyRef: {name: Pay_X, key: a}",
+            "secretKeyRef: {name: pay, key: Bearer sk_1}",
+        ] {
+            let manifest = format!(
+                "{{apiVersion: {}, kind: {}, metadata: {{name: a}}, spec: {{app: {{image: a}}, outbound: \
+                 {{paths: [/], upstreams: [{{name: a, env: A, url: 'https://a.example', \
+                 credential: {{header: X-Key, {source}}}}}]}}}}}}",
+                crate::API_VERSION,
+                crate::KIND
+            );
+            let error = crate::read(&manifest).unwrap_err().to_string();
+            assert!(
+                error.contains("secretKeyRef") && !error.contains("sk_1"),
+                "{error}"
+            );
+        }
+    }
+
+    #[test]
     fn only_what_takes_the_key_refers_to_it() {
         let secret = SecretKey {
             name: "shop".to_owned(),

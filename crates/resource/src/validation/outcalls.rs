@@ -63,7 +63,7 @@ pub(super) fn check_values(findings: &mut Findings, outbound: &Outbound) {
         }
     }
     let format = |name| Format::named(name).expect("it is one of the formats");
-    // Neither value is shown, because a secret may have been pasted into it.
+    // No value is shown, because a secret may have been pasted into it.
     if outbound.relay.as_ref().is_some_and(|it| it.key().is_none()) {
         let (place, key) = ("spec.outbound.relay.publicKey", format("relay-key"));
         findings.add(place, "invalid", key.why, key.next_step);
@@ -80,9 +80,20 @@ pub(super) fn check_values(findings: &mut Findings, outbound: &Outbound) {
             );
         }
         let header = credential.map(|it| &it.header);
+        let secret = credential.and_then(|it| it.secret_key_ref.as_ref());
         for (field, format, given) in [
             ("url", format("upstream"), Some(&upstream.url)),
             ("credential.header", format("credential-header"), header),
+            (
+                "credential.secretKeyRef.name",
+                format("object-name"),
+                secret.map(|it| &it.name),
+            ),
+            (
+                "credential.secretKeyRef.key",
+                format("object-key"),
+                secret.map(|it| &it.key),
+            ),
         ] {
             if given.is_some_and(|it| !format.fits(it)) {
                 let place = format!("{UPSTREAMS}[{i}].{field}");

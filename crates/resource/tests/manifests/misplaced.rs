@@ -46,7 +46,8 @@ fn every_misplaced_field_is_pointed_to_its_place() {
             let place = [home.as_slice(), std::slice::from_ref(name)].concat();
             for (wrong, _) in all.iter().filter(|(_, own)| !own.contains(name)) {
                 let error = read(&manifest_with(wrong, name)).unwrap_err().to_string();
-                if name == "value" && wrong.last().is_some_and(|it| it == "credential") {
+                let is_of_app = ["value", "valueFrom", "secret", "secretRef"].contains(&&**name);
+                if is_of_app && wrong.iter().any(|it| it == "credential") {
                     assert!(error.contains("never holds a credential"), "{error}");
                     continue;
                 }

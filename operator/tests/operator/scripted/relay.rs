@@ -1,8 +1,10 @@
 //! The relay that the operator runs, and the Secrets that only it may get.
 
+use byzantine_operator::crd::upgrade::UpgradeStage;
 use byzantine_operator::shared::names;
 use byzantine_operator::shared::object::Kind;
 use byzantine_proof::{PublicKey, SecretKey};
+use byzantine_resource::Spec;
 use serde_json::{Value, json};
 
 use super::kubelet::NAME;
@@ -186,20 +188,72 @@ fn env_from_is_part_of_the_version_and_cannot_take_a_credential() {
 }
 
 #[test]
-fn a_stateless_app_gets_the_addresses_that_the_library_would_give_it() {
-    let mut world = World::new(|spec| {
-        spec.app.state = serde_json::from_value(json!({"type": "None"})).unwrap();
+fn a_working_relay_outlasts_a_switch_that_begins_with_its_change() {
+    let mut world = relaying(&["pay"]);
+    add(&mut world.observed, |it| {
+        "https://other.example".clone_into(&mut it.outbound.upstreams[0].url);
+        "wallet:2".clone_into(&mut it.app.image);
     });
+    let mut steps = 0;
+    while world.has(Kind::Pod, &names::relay_pod(NAME)) {
+        world.step();
+        steps += 1;
+        assert!(steps < 2000, "the relay is never replaced");
+    }
+    assert!((0..4).all(|it| world.label(it) != "initial"));
+}
+
+#[test]
+fn a_relay_keeps_its_image_until_it_is_its_services_turn() {
+    let mut world = relaying(&["pay"]);
+    let settings = &mut world.observed.settings;
+    (settings.sidecar_image, settings.relay_image) = ("sidecar:2".into(), "byz:2".into());
+    world.settle();
+    assert_eq!(template(&world)["spec"]["containers"][0]["image"], "byz:1");
+    let status = world.observed.service.status.as_mut().unwrap();
+    status.upgrade.as_mut().unwrap().stage = UpgradeStage::Running;
+    world.settle();
+    assert_eq!(template(&world)["spec"]["containers"][0]["image"], "byz:2");
+}
+
+fn stateless(spec: &mut Spec) {
+    spec.app.state = serde_json::from_value(json!({"type": "None"})).unwrap();
+}
+
+fn variable(world: &World, name: &str) -> Value {
+    let mut all = world.pod(0)["containers"][0]["env"]
+        .as_array()
+        .unwrap()
+        .iter();
+    all.find(|it| it["name"] == name)
+        .map_or_default(|it| it["value"].clone())
+}
+
+#[test]
+fn a_stateless_app_gets_the_addresses_that_the_library_would_give_it() {
+    let mut world = World::new(stateless);
     set(&mut world, &["mail", "pay"]);
     world.settle();
-    let variables = world.pod(0)["containers"][0]["env"].as_array().unwrap();
-    for (name, value) in [
-        ("PAY", "http://127.0.0.2:14101"),
-        ("no_proxy", "127.0.0.1,127.0.0.2"),
-    ] {
-        assert!(
-            variables.contains(&json!({"name": name, "value": value})),
-            "{variables:?}"
-        );
-    }
+    assert_eq!(variable(&world, "PAY"), "http://127.0.0.2:14101");
+    assert_eq!(variable(&world, "no_proxy"), "127.0.0.1,127.0.0.2");
+    world.spec().app.env_from =
+        serde_json::from_value(json!([{"secretRef": {"name": "own"}}])).unwrap();
+    world.settle();
+    assert_eq!(
+        variable(&world, "no_proxy"),
+        "$(no_proxy),$(NO_PROXY),127.0.0.1,127.0.0.2"
+    );
+}
+
+#[test]
+fn a_stateless_app_that_had_upstreams_before_keeps_its_variables() {
+    let mut world = World::of_version(8, stateless);
+    set(&mut world, &["mail", "pay"]);
+    world.settle();
+    world.delay = None;
+    world.settle();
+    assert_eq!(world.current().http().behavior, byzantine_behavior::LATEST);
+    switch_to(&mut world, "wallet:2");
+    assert_eq!(variable(&world, "PAY"), "http://127.0.0.1:14101");
+    assert_eq!(variable(&world, "no_proxy"), Value::Null);
 }
