@@ -489,6 +489,9 @@ impl AppClient {
             if let Some(turn) = turn.filter(|_| direct.has_surplus(is_head)) {
                 self.reuse.note_stray_bytes(turn);
             }
+            if direct.stream().has_ended_in_order() {
+                earlier.note_read();
+            }
         }
         let first = (connection, earlier);
         Box::pin(self.exchange_with_library(request, first, callee, (last, turn), call)).await
@@ -544,11 +547,9 @@ impl AppClient {
                     // Nothing was written: the app had closed the connection while it was idle.
                     (Some(message), Earlier::Calls) if !is_begun => request = message,
                     (message, _) => {
-                        if let (Some(ended), Earlier::Turn(_)) = (shared, *earlier) {
-                            // A connection that is closed before its request is read gets a reset.
-                            if message.is_none() && ended.peer_addr().is_ok() {
-                                earlier.note_read();
-                            }
+                        if let (Some(ended), Earlier::Turn(_) | Earlier::Read(_)) =
+                            (shared, *earlier)
+                        {
                             self.await_close(ended, None);
                         }
                         let failure = message.map_or(CallFailure::of as fn(_) -> _, |_| unsent);

@@ -120,6 +120,12 @@ impl AppStream {
         }
     }
 
+    /// Whether the app has closed the connection after reading all that was written: an earlier close
+    /// resets it. This holds only until our side is closed too.
+    pub(crate) fn has_ended_in_order(&self) -> bool {
+        self.unread() == Unread::End && self.stream.peer_addr().is_ok()
+    }
+
     /// Acknowledges a piece while the next is waited for. That costs a packet, which a whole answer saves.
     fn acknowledge(&mut self) {
         if std::mem::take(&mut self.owes_acknowledgement) {
@@ -267,6 +273,32 @@ mod tests {
             assert!(is_cut(b"part", false, writes_first).await);
             assert!(!is_cut(b"part", true, writes_first).await);
             assert!(!is_cut(b"", false, writes_first).await);
+        }
+    }
+
+    #[tokio::test]
+    async fn only_a_close_after_the_request_was_read_is_in_order() {
+        for (writes_first, reads) in [(true, true), (true, false), (false, false)] {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let stream = TcpStream::connect(listener.local_addr().unwrap()).await;
+            let mut stream = AppStream::new(stream.unwrap(), Protocol::default());
+            let (mut app, _) = listener.accept().await.unwrap();
+            if writes_first {
+                stream.write_u8(0).await.unwrap();
+                app.peek(&mut [0]).await.unwrap();
+            }
+            if reads {
+                app.read_u8().await.unwrap();
+            }
+            drop(app);
+            if !writes_first {
+                stream.write_u8(0).await.unwrap();
+            }
+            if !reads {
+                stream.stream.ready(Interest::ERROR).await.unwrap();
+            }
+            stream.read_u8().await.unwrap_err();
+            assert_eq!(stream.has_ended_in_order(), reads);
         }
     }
 

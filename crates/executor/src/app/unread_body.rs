@@ -27,14 +27,14 @@ const INVALID_BYTE: u8 = 0xa0;
 /// read much for nothing, and a request that meets that may or may not have been executed.
 pub(crate) const SKIPPED_BYTES: u64 = 4096;
 
-/// The complete responses to [`INVALID_BYTE`], and the longest body that each library discards.
+/// The complete response of Go's `net/http` to [`INVALID_BYTE`].
+const GO: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n\
+                  Connection: close\r\n\r\n400 Bad Request";
+
+/// Such responses, and the longest body that each library discards.
 const KNOWN_REJECTIONS: [(&str, u64); 2] = [
     // Go's `net/http` discards twice as much, however much the handler has read.
-    (
-        "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n\
-         Connection: close\r\n\r\n400 Bad Request",
-        128 * 1024,
-    ),
+    (GO, 128 * 1024),
     // After a handler has read a part, Node.js reads no more than its buffer holds.
     (
         "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n",
@@ -60,12 +60,11 @@ pub(crate) async fn skipped_by_library(address: &str) -> Option<u64> {
     known.map(|(_, bytes)| *bytes)
 }
 
-/// Whether the app's HTTP library is known to take no short body for a request, and to pass each request
-/// that it reads to a handler or refuse it.
+/// Whether the app's HTTP library is known to take no short body for a request, and to end a connection
+/// only because of the request that it has read last. In Node.js, an earlier handler can end it.
 pub(crate) async fn is_known_server(address: &str) -> bool {
-    rejection(address).await.is_some_and(|response| {
-        response.starts_with(HYPER) || KNOWN_REJECTIONS.iter().any(|(it, _)| *it == response)
-    })
+    let response = rejection(address).await;
+    response.is_some_and(|it| it == GO || it.starts_with(HYPER))
 }
 
 /// The response to [`INVALID_BYTE`].
