@@ -75,10 +75,11 @@ impl Report {
         }
     }
 
-    /// Whether the files have every write so far, or those up to the call `goal`. Before its first
+    /// Whether the files have every call so far, or those up to `goal`: a read may store data too. Before its first
     /// snapshot, they lack what the app has written as it started.
     pub(super) fn is_current(&self, goal: Option<u64>) -> bool {
-        self.call > 0 && (self.later_writes == Some(0) || goal.is_some_and(|it| it <= self.call))
+        let is_last = self.later_writes == Some(0) && !self.has_later_calls;
+        self.call > 0 && (is_last || goal.is_some_and(|it| it <= self.call))
     }
 
     pub(super) fn print(&self, format: OutputFormat) {

@@ -141,6 +141,13 @@ async fn an_export_has_the_files_of_the_app_and_counts_later_writes() {
     assert_eq!(first.metadata().unwrap().mode() & 0o777, 0o700);
 
     service.client().call(&Call::get("/", "read"), 0).await;
+    caught_up(&mut service, 0).await;
+    let read = backups::take(&service, 0).await;
+    says(
+        &export_backup(&service, "read", &read),
+        4,
+        &["lack no later write"],
+    );
     write(&mut service, 3..5).await;
     says(&export(&service, "first", &[]), 2, &["overwrites nothing"]);
     has_files(&first, &project, 3);
