@@ -14,6 +14,7 @@ mod wire;
 pub use base_url::{BaseUrl, Elsewhere, localizes};
 pub use byzantine_base::message::outcall::{
     FAITHFUL_FIELD, OUTCALL_BODY_BYTES, OutcallFailure, OutcallRequest, OutcallResponse,
+    SHOULD_RETRY_FIELDS,
 };
 pub use client::{RelayClient, Unrecorded};
 pub use server::{Surroundings, serve};

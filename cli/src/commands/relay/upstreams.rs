@@ -119,7 +119,9 @@ impl Upstream {
             let read = credential.insert(Credential::read(file).map_err(Failure::unsent)?);
             request.headers_mut().insert(header, read.value());
             if_refused = match (file.display(), read.oddity(header.as_str())) {
-                (file, None) => format!("; it was sent with the credential in {file}"),
+                (file, None) => format!(
+                    "; it was sent with the credential in {file}, which must have any scheme, such as `Bearer`"
+                ),
                 (file, Some(it)) => format!("; the credential in {file} {it}: {ONLY_VALUE}"),
             };
         }

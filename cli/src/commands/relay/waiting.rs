@@ -1,13 +1,11 @@
 //! Keeps an app's HTTP client from sleeping for as long as an upstream asks. Every other request would
 //! wait with it, and so would every replay.
 
+use byzantine_relay::SHOULD_RETRY_FIELDS;
 use http::{HeaderMap, HeaderName, HeaderValue};
 
 /// The fields that ask for a pause, each with the value that means one second.
 const PAUSES: [(&str, f64); 2] = [("retry-after", 1.0), ("retry-after-ms", 1000.0)];
-
-/// With these, the SDKs that would retry at once without a pause do not retry at all.
-const SHOULD_RETRY: [&str; 2] = ["x-should-retry", "stripe-should-retry"];
 
 /// Puts `outcall-` before the name of each field that asks for more than a second, or for a date.
 pub(super) fn hide_long_pauses(fields: &mut HeaderMap) {
@@ -21,7 +19,8 @@ pub(super) fn hide_long_pauses(fields: &mut HeaderMap) {
         if let Some(value) = fields.remove(name) {
             fields.insert(hidden, value);
         }
-        for name in SHOULD_RETRY {
+        // An SDK would otherwise retry at once.
+        for name in SHOULD_RETRY_FIELDS {
             fields.insert(name, HeaderValue::from_static("false"));
         }
     }

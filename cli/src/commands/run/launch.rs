@@ -42,8 +42,8 @@ pub(super) fn app(
         .map_or(Workspace::Legacy(&directory), Workspace::Project);
     let mut variables = upstream_ports::closed(&plan.removed_upstreams);
     variables.extend(super::variables::given(plan, replica));
-    let variables = run.wiring(plan, replica)?.variables(&variables);
     let behavior = version.library()?;
+    let variables = run.wiring(plan, replica)?.variables(&variables, behavior);
     let mut launch = AppLaunch::new(&plan.command, workspace, replica, port)
         .name(format!("the app of replica {replica}"))
         .marking_output()

@@ -50,6 +50,9 @@ pub const FAITHFUL_FIELD: &str = "byzantine-outcall";
 /// In the 504 that takes the place of a redirect, its `Location`.
 const LOCATION_FIELD: &str = "outcall-location";
 
+/// Where these are `false`, the SDKs of Stripe, `OpenAI` and others do not retry.
+pub const SHOULD_RETRY_FIELDS: [&str; 2] = ["stripe-should-retry", "x-should-retry"];
+
 type Fields = Vec<(String, Vec<u8>)>;
 
 /// What an app asks of an upstream.
@@ -195,6 +198,9 @@ impl OutcallResponse {
         let mut response = Self::problem(504, detail);
         let field = (LOCATION_FIELD.to_owned(), location.as_bytes().to_vec());
         response.fields.push(field);
+        // The call has run, and a retry would end the same way.
+        let refusals = SHOULD_RETRY_FIELDS.map(|it| (it.to_owned(), b"false".to_vec()));
+        response.fields.extend(refusals);
         response
     }
 

@@ -1,5 +1,6 @@
 //! The ports at which one app's outcalls are taken, on a machine that it shares with others.
 
+use byzantine_behavior::{Feature, LibraryVersion};
 use byzantine_config::Upstream as Port;
 use byzantine_resource::{Outbound, Upstream};
 
@@ -18,7 +19,8 @@ pub struct UpstreamPorts(Vec<ReservedPort>);
 pub struct Wiring {
     /// For the sidecar. It names no relay.
     pub section: byzantine_config::Outbound,
-    urls: Variables,
+    /// The variable of each upstream.
+    names: Vec<String>,
     has_library: bool,
 }
 
@@ -35,16 +37,8 @@ impl UpstreamPorts {
             upstream.port = own.number;
         }
         let names = outbound.upstreams.iter().map(|it| it.env.clone());
-        let url = |(it, host): (&Port, _)| {
-            if has_library {
-                it.url()
-            } else {
-                it.url_at(host)
-            }
-        };
-        let urls = section.upstreams.iter().zip(Port::hosts()).map(url);
         Ok(Wiring {
-            urls: names.zip(urls).collect(),
+            names: names.collect(),
             section,
             has_library,
         })
@@ -52,19 +46,19 @@ impl UpstreamPorts {
 }
 
 impl Wiring {
-    /// The variables of an app whose manifest has the `given` ones.
-    pub fn variables(&self, given: &[(String, String)]) -> Variables {
+    /// The variables of an app whose manifest has the `given` ones. One without the library gets what that
+    /// would do with them in its `version`.
+    pub fn variables(&self, given: &[(String, String)], version: LibraryVersion) -> Variables {
         let value = |name: &str| {
             let own = given.iter().rfind(|it| it.0 == name).map(|it| it.1.clone());
             own.or_else(|| std::env::var(name).ok())
         };
-        let unexempted = if self.has_library { 0 } else { self.urls.len() };
-        [
-            given,
-            &self.urls,
-            &Port::proxy_exemptions(unexempted, value),
-        ]
-        .concat()
+        let has_hosts = !self.has_library && version.has(Feature::UpstreamHosts);
+        let url = |(it, host): (&Port, _)| if has_hosts { it.url_at(host) } else { it.url() };
+        let urls = self.section.upstreams.iter().zip(Port::hosts()).map(url);
+        let urls = Vec::from_iter(self.names.iter().cloned().zip(urls));
+        let exemptions = Port::proxy_exemptions(if has_hosts { urls.len() } else { 0 }, value);
+        [given, &urls, &exemptions].concat()
     }
 }
 
@@ -72,4 +66,22 @@ impl Wiring {
 pub fn closed(upstreams: &[Upstream]) -> Variables {
     let variable = |it: &Upstream| (it.env.clone(), CLOSED_URL.to_owned());
     upstreams.iter().map(variable).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_earlier_version_without_the_library_keeps_its_variables() {
+        let outbound = Outbound {
+            upstreams: ["A", "B"].map(|it| Upstream::new(it, it, "")).into(),
+            ..Outbound::default()
+        };
+        let wiring = UpstreamPorts::default().wire(&outbound, false).unwrap();
+        let earlier = wiring.variables(&[], LibraryVersion::V8);
+        assert!(matches!(&earlier[..], [_, (_, url)] if url.contains("127.0.0.1:")));
+        let current = wiring.variables(&[], LibraryVersion::LATEST);
+        assert!(current[1].1.contains("127.0.0.2:") && current[2].0 == "no_proxy");
+    }
 }

@@ -78,9 +78,6 @@ pub enum ProjectError {
         /// The credential's own file.
         credential: PathBuf,
     },
-    /// A credential cannot be read, and so cannot be looked for.
-    #[error(transparent)]
-    UnusableCredential(#[from] crate::credential::CredentialError),
 }
 
 impl ProjectError {
@@ -91,7 +88,6 @@ impl ProjectError {
             Self::Directory { .. }
             | Self::Credential { .. }
             | Self::CopiedCredential { .. }
-            | Self::UnusableCredential(_)
             | Self::Mount { .. }
             | Self::TooLargeToCopy { .. }
             | Self::RestoredWithoutProject => 2,

@@ -131,15 +131,20 @@ impl Listing {
     ) -> Result<(), ProjectError> {
         let identity = |it: &Metadata| (it.dev(), it.ino());
         for source in credentials {
-            let credential = Credential::read(source)?;
-            let own = source.metadata().map_err(read_error(source))?;
+            // The doctor needs no credential, and `byz run` has checked that each can be read.
+            let credential = source
+                .is_file()
+                .then(|| Credential::read(source).ok())
+                .flatten();
+            let own = source.metadata().ok().map(|it| identity(&it));
             for found in &self.found {
                 let (file, directory) = (root.join(&found.path), root.to_owned());
-                if identity(&found.metadata) == identity(&own) {
+                if Some(identity(&found.metadata)) == own {
                     return Err(ProjectError::Credential { file, directory });
                 }
                 // The app reads through a link too. A file that has just vanished is not copied.
-                if file.is_file() && credential.is_in_file(&file).unwrap_or(false) {
+                let has = |it: &Credential| file.is_file() && it.is_in_file(&file).unwrap_or(false);
+                if credential.as_ref().is_some_and(has) {
                     let credential = source.clone();
                     return Err(ProjectError::CopiedCredential { file, credential });
                 }

@@ -75,7 +75,7 @@ impl AuditedApp {
         let (port, mut upstream_ports) = (free_port()?, UpstreamPorts::default());
         let mut config = settings.config(&home, port, timeout);
         let wiring = upstream_ports.wire(outbound, config.app.determinism.is_some())?;
-        let variables = wiring.variables(&version.variables);
+        let variables = wiring.variables(&version.variables, library);
         config.outbound = wiring.section;
         let (copy, directory) = (
             ProjectCopy::new(&version.base, &home),

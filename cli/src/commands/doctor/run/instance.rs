@@ -205,7 +205,7 @@ impl<'a> Instance<'a> {
         let wiring =
             upstream_ports.wire(&settings.outbound, determinism == Determinism::Provided)?;
         let given = [settings.variables.clone(), settings.timing.variables()].concat();
-        let variables = wiring.variables(&given);
+        let variables = wiring.variables(&given, byzantine_behavior::LibraryVersion::LATEST);
         let mut launch = AppLaunch::new(&settings.template, Workspace::Project(copy), number, port)
             .variables(&variables)
             .preload(sidecar::preload(determinism, copy.directory()))
