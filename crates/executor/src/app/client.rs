@@ -489,7 +489,8 @@ impl AppClient {
             if let Some(turn) = turn.filter(|_| direct.has_surplus(is_head)) {
                 self.reuse.note_stray_bytes(turn);
             }
-            if direct.stream().has_ended_in_order() {
+            let is_reused = matches!(earlier, Earlier::Turn(_));
+            if is_reused && direct.is_unanswered() && direct.stream().has_ended_in_order() {
                 earlier.note_read();
             }
         }

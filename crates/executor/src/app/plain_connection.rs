@@ -84,6 +84,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> PlainConnection<S> {
         self.written > 0
     }
 
+    /// Whether the current request has got no byte of a response.
+    pub(crate) fn is_unanswered(&self) -> bool {
+        self.received.is_empty()
+    }
+
     pub(crate) fn hand_over(self) -> HandedOver<S> {
         HandedOver {
             stream: self.stream,

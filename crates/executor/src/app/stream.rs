@@ -120,10 +120,14 @@ impl AppStream {
         }
     }
 
-    /// Whether the app has closed the connection after reading all that was written: an earlier close
-    /// resets it. This holds only until our side is closed too.
+    /// Whether the app has closed the connection after reading all that was written. An earlier close has
+    /// reset it already, and one that only ends the app's writing takes further bytes without a reset.
     pub(crate) fn has_ended_in_order(&self) -> bool {
-        self.unread() == Unread::End && self.stream.peer_addr().is_ok()
+        let is_connected = || self.stream.peer_addr().is_ok();
+        self.unread() == Unread::End
+            && is_connected()
+            && SockRef::from(&self.stream).send(b"\r\n").is_ok()
+            && !is_connected()
     }
 
     /// Acknowledges a piece while the next is waited for. That costs a packet, which a whole answer saves.
@@ -277,28 +281,28 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_a_close_after_the_request_was_read_is_in_order() {
-        for (writes_first, reads) in [(true, true), (true, false), (false, false)] {
+    async fn only_a_whole_close_after_the_request_was_read_is_in_order() {
+        for end in ["read", "unread", "early", "half"] {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             let stream = TcpStream::connect(listener.local_addr().unwrap()).await;
             let mut stream = AppStream::new(stream.unwrap(), Protocol::default());
-            let (mut app, _) = listener.accept().await.unwrap();
-            if writes_first {
-                stream.write_u8(0).await.unwrap();
+            let app = (end != "early").then_some(listener.accept().await.unwrap().0);
+            stream.write_u8(0).await.unwrap();
+            let mut open = None;
+            if let Some(mut app) = app {
                 app.peek(&mut [0]).await.unwrap();
+                if end == "read" {
+                    app.read_u8().await.unwrap();
+                } else if end == "half" {
+                    app.shutdown().await.unwrap();
+                    open = Some(app);
+                }
             }
-            if reads {
-                app.read_u8().await.unwrap();
-            }
-            drop(app);
-            if !writes_first {
-                stream.write_u8(0).await.unwrap();
-            }
-            if !reads {
+            if end != "read" && open.is_none() {
                 stream.stream.ready(Interest::ERROR).await.unwrap();
             }
             stream.read_u8().await.unwrap_err();
-            assert_eq!(stream.has_ended_in_order(), reads);
+            assert_eq!(stream.has_ended_in_order(), end == "read", "{end}");
         }
     }
 
