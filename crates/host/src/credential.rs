@@ -124,19 +124,22 @@ impl Credential {
     /// UTF-16 too.
     fn spellings(&self) -> Vec<Vec<u8>> {
         let text = String::from_utf8_lossy(self.0.as_bytes());
-        let key = text.split_whitespace().next_back().unwrap_or_default();
-        let key = key.trim_matches(['"', '\'']);
-        let decoded = BASE64_STANDARD.decode(key).unwrap_or_default();
+        let after_scheme = text
+            .split_once(char::is_whitespace)
+            .map_or(&*text, |it| it.1);
+        let words = after_scheme.split(|it: char| it.is_whitespace() || ",;".contains(it));
+        // As in `Token token="KEY"`.
+        let values = words.clone().filter_map(|it| Some(it.split_once('=')?.1));
+        let decoded = BASE64_STANDARD
+            .decode(after_scheme.trim())
+            .unwrap_or_default();
         // The user name is the key only if the password is a filler.
         let is_filler = |it: &[u8]| it.len() <= 1 || it == b"x-oauth-basic" || it == b"api_token";
         let password = decoded.rsplit(|it| *it == b':').find(|it| !is_filler(it));
-        // As in `Token token="KEY"`.
-        let value = key.trim_end_matches('=').rsplit(['=', '"']).next();
-        let keys = [
-            value.unwrap_or_default().as_bytes(),
-            password.unwrap_or_default(),
-        ]
-        .into_iter();
+        let keys = words
+            .chain(values)
+            .map(|it| it.trim_matches(['"', '\'']).as_bytes())
+            .chain(password);
         let wide = |key: &[u8]| key.chunks(1).collect::<Vec<_>>().join(&0);
         keys.filter(|it| it.len() >= MIN_KEY_BYTES)
             .flat_map(|it| [it.to_vec(), wide(it)])
@@ -178,11 +181,18 @@ mod tests {
     }
 
     #[test]
+    fn a_key_may_have_an_equals_sign() {
+        let key = format!("{KEY}=1A2B");
+        assert!(credential(&format!("Bearer {key}")).is_in_text(key.as_bytes()));
+    }
+
+    #[test]
     fn a_key_is_found_in_any_spelling_and_at_any_place_of_a_file() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let basic = ["KEY:", "KEY:X", "KEY:x-oauth-basic", "ann:KEY"]
             .map(|it| format!("Basic {}", BASE64_STANDARD.encode(it.replace("KEY", KEY))));
-        let plain = ["Bearer KEY", "'KEY'", "Token token=\"KEY\""].map(|it| it.replace("KEY", KEY));
+        let plain = ["Bearer KEY", "'KEY'", "Token token=\"KEY\", realm=a"]
+            .map(|it| it.replace("KEY", KEY));
         let wide: Vec<u8> = KEY.encode_utf16().flat_map(u16::to_be_bytes).collect();
         let block = usize::try_from(BLOCK_BYTES).unwrap();
         for given in plain.into_iter().chain(basic) {
