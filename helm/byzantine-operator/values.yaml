@@ -45,7 +45,7 @@ sidecar:
 
 relay:
   # -- Image of the byz CLI, for the relay of a service that has upstreams and no spec.outbound.relay.
-  # Its pod gets sidecar.imagePullSecrets. Changing the image replaces those pods.
+  # Its pod gets sidecar.imagePullSecrets. Services get another image in turn, as set in upgrades.
   image:
     # -- Repository of the byz image.
     repository: registry.invalid/byzantine/byz

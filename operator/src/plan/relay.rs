@@ -5,8 +5,7 @@ use byzantine_proof::Outcalls;
 use super::objects::{delete, delete_owned};
 use crate::action::Action;
 use crate::observe::pod::is_on_lost_node;
-use crate::render::relay::{self, TEMPLATE_ANNOTATION};
-use crate::shared::names;
+use crate::render::relay;
 use crate::shared::object::{Kind, Object};
 use crate::situation::Situation;
 
@@ -34,13 +33,8 @@ pub(super) fn deletions(situation: &Situation<'_>, wanted: &[Object]) -> Vec<Act
     let mut actions =
         Vec::from_iter(unwanted.filter_map(|(kind, it)| delete_owned(observed, kind, &it)));
     if let Some(pod) = observed.relay_pod() {
-        let set = observed.object(Kind::StatefulSet, &names::relay(&name));
-        let next = set.map(|it| &it.body["spec"]["template"]["metadata"]["annotations"]);
-        let is_stale = next.is_some_and(|it| {
-            it[TEMPLATE_ANNOTATION].as_str() != pod.annotation(TEMPLATE_ANNOTATION)
-        });
         // Its successor has another key, so the two can never both be the service's relay.
-        let is_replaced = is_stale && !pod.is_going() && !keeps_key(situation);
+        let is_replaced = observed.is_relay_pod_stale() && !pod.is_going() && !keeps_key(situation);
         let is_due = is_replaced || is_on_lost_node(pod, observed.now);
         actions.extend(is_due.then(|| delete(Kind::Pod, pod)));
     }
@@ -56,22 +50,18 @@ fn keeps_key(situation: &Situation<'_>) -> bool {
 /// `None` while the existing one must stay as it is, because the serving version may call an upstream
 /// that the spec has lost. It keeps its image until it is the service's turn for an upgrade.
 fn stateful_set(situation: &Situation<'_>) -> Option<Object> {
-    let (subject, upstreams) = (
-        situation.subject(),
-        &situation.observed.service.spec.outbound.upstreams,
+    let observed = situation.observed;
+    let (upstreams, existing) = (
+        &observed.service.spec.outbound.upstreams,
+        observed.relay_image(),
     );
     let agreed = situation
         .agreed_outcalls()
         .map_or_default(Outcalls::upstreams);
     let is_listed = |name: &String| upstreams.iter().any(|it| it.name == *name);
-    let existing = situation
-        .observed
-        .object(Kind::StatefulSet, &names::relay(&subject.name()));
     let is_held = existing.is_some() && !agreed.iter().all(is_listed);
     let kept = existing.filter(|_| situation.upgrade.stage.is_waiting());
-    let kept =
-        kept.and_then(|it| it.body["spec"]["template"]["spec"]["containers"][0]["image"].as_str());
-    let image = kept.unwrap_or(&subject.settings.relay_image);
+    let image = kept.unwrap_or(&observed.settings.relay_image);
     let has_work = !upstreams.is_empty() && !image.is_empty();
-    (has_work && !is_held).then(|| relay::stateful_set(subject, image))
+    (has_work && !is_held).then(|| relay::stateful_set(situation.subject(), image))
 }

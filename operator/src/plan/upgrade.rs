@@ -31,7 +31,7 @@ pub(super) fn status(
         let assigned = revisions.assigned(ordinal);
         assigned.is_some_and(|it| it.digest != desired.digest(ordinal))
     };
-    let is_pending = (0..replicas).any(differs);
+    let is_pending = (0..replicas).any(differs) || observed.has_earlier_relay();
     let restarts = (0..replicas).any(|ordinal| restart::is_requested(observed, ordinal));
     let inputs = inputs(observed, desired, replicas);
     if restarts {

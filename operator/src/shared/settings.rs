@@ -24,7 +24,12 @@ impl Settings {
     /// into every pod.
     pub fn release(&self) -> String {
         let version = env!("CARGO_PKG_VERSION");
-        let parts = [version, &self.sidecar_image, &self.enrolment_url()];
+        let parts = [
+            version,
+            &self.sidecar_image,
+            &self.relay_image,
+            &self.enrolment_url(),
+        ];
         digest::short(&serde_json::json!([parts, self.sidecar_pull_secrets]))
     }
 

@@ -13,21 +13,30 @@ impl Situation<'_> {
             return upgrade;
         }
         let was_down = course.replacing.as_ref().is_some_and(|it| it.was_down);
-        let relay = self
-            .observed
-            .relay_pod()
-            .and_then(|it| PodView::of(it).trouble);
         upgrade.stage = match course.step {
-            // The next service would lose its relay too.
-            Step::UpToDate if matches!(relay, Some(Trouble::ImagePull { .. })) => {
-                UpgradeStage::Running
-            }
-            Step::UpToDate => return current(self.observed),
+            Step::UpToDate => match relay_stage(self.observed) {
+                Some(stage) => stage,
+                None => return current(self.observed),
+            },
             Step::Failed { .. } => UpgradeStage::Failed,
             Step::Overdue(_) if !was_down => UpgradeStage::Failed,
             _ => UpgradeStage::Running,
         };
         upgrade
+    }
+}
+
+/// The stage until the operator's relay works with this release's image. The next service would
+/// otherwise lose its relay too.
+fn relay_stage(observed: &Observed) -> Option<UpgradeStage> {
+    observed.relay_image()?;
+    let pod = observed.relay_pod().map_or_default(PodView::of);
+    if observed.has_earlier_relay() || observed.is_relay_pod_stale() {
+        Some(UpgradeStage::Running)
+    } else if matches!(pod.trouble, Some(Trouble::ImagePull { .. })) {
+        Some(UpgradeStage::Failed)
+    } else {
+        (!pod.ready).then_some(UpgradeStage::Running)
     }
 }
 

@@ -206,14 +206,24 @@ fn a_working_relay_outlasts_a_switch_that_begins_with_its_change() {
 #[test]
 fn a_relay_keeps_its_image_until_it_is_its_services_turn() {
     let mut world = relaying(&["pay"]);
-    let settings = &mut world.observed.settings;
-    (settings.sidecar_image, settings.relay_image) = ("sidecar:2".into(), "byz:2".into());
+    "byz:2".clone_into(&mut world.observed.settings.relay_image);
     world.settle();
     assert_eq!(template(&world)["spec"]["containers"][0]["image"], "byz:1");
     let status = world.observed.service.status.as_mut().unwrap();
     status.upgrade.as_mut().unwrap().stage = UpgradeStage::Running;
     world.settle();
     assert_eq!(template(&world)["spec"]["containers"][0]["image"], "byz:2");
+
+    let stage = |world: &World| world.status().upgrade.unwrap().stage;
+    start_pod(&mut world, 2, "False");
+    assert_eq!(stage(&world), UpgradeStage::Running);
+    let pod = (Kind::Pod, names::relay_pod(NAME));
+    let waiting = json!([{"name": "key", "state": {"waiting": {"reason": "ImagePullBackOff"}}}]);
+    world.observed.objects.get_mut(&pod).unwrap().body["status"]["initContainerStatuses"] = waiting;
+    world.settle();
+    assert_eq!(stage(&world), UpgradeStage::Failed);
+    start_pod(&mut world, 2, "True");
+    assert_eq!(stage(&world), UpgradeStage::Current);
 }
 
 fn stateless(spec: &mut Spec) {
