@@ -72,6 +72,7 @@ pub fn closed(upstreams: &[Upstream]) -> Variables {
 mod tests {
     use super::*;
 
+    /// Old data: its replays must ask for the same bytes.
     #[test]
     fn an_earlier_version_without_the_library_keeps_its_variables() {
         let outbound = Outbound {

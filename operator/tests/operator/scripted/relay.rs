@@ -255,6 +255,7 @@ fn a_stateless_app_gets_the_addresses_that_the_library_would_give_it() {
     );
 }
 
+/// Adoption: the variables of an app change only at a switch by snapshot.
 #[test]
 fn a_stateless_app_that_had_upstreams_before_keeps_its_variables() {
     let mut world = World::of_version(8, stateless);

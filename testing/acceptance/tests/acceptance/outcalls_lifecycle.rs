@@ -141,7 +141,7 @@ async fn the_status_names_a_missing_relay_and_a_purge_erases_the_records() {
     until("the failure is reported", failure, is_confirmed).await;
     let page = run(&payer, &service, &["status"]).output;
     assert!(page.contains("payments: no_relay, 1×"), "{page}");
-    assert!(page.contains("Check that the relay runs"), "{page}");
+    assert!(page.contains("check that the relay runs"), "{page}");
 
     relay.bring_back().await;
     for padding in [0, 100_000] {
