@@ -45,6 +45,7 @@ fn reuse_is_offered_for_net_http_and_recommended_only_if_declared() {
     let line = |title| text.lines().find(|it| it.starts_with(title)).expect(&text);
     assert!(line("optional ").contains("--connections reuse"));
     assert!(line("optional ").contains("certified as the next response"));
+    assert!(line("optional ").contains("get a cancelled context"));
     assert!(!line("run ").contains("--connections"));
 
     let options = format!("--output=json {DECLARED}");
