@@ -59,7 +59,7 @@ async fn for_python() {
     let project = project(|it| {
         fs::copy(source("app.py"), it.join("app.py"))
             .map(drop)
-            .unwrap()
+            .unwrap();
     });
     compare(
         project.path(),
@@ -80,7 +80,7 @@ async fn for_python_without_the_library() {
     let project = project(|it| {
         fs::copy(source("app.py"), it.join("app.py"))
             .map(drop)
-            .unwrap()
+            .unwrap();
     });
     compare(
         project.path(),
@@ -96,7 +96,7 @@ async fn for_node() {
     let project = project(|it| {
         fs::copy(source("app.mjs"), it.join("app.mjs"))
             .map(drop)
-            .unwrap()
+            .unwrap();
     });
     compare(project.path(), &["node", "app.mjs"], &["fetch"], &[]).await;
 }
@@ -121,7 +121,7 @@ async fn for_java() {
             .arg("-d")
             .arg(it)
             .arg(source("Caller.java")))
-        .unwrap()
+        .unwrap();
     });
     let clients = ["HttpURLConnection", "HttpClient"];
     compare(
