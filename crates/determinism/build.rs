@@ -74,6 +74,7 @@ const SOURCES: &[&str] = &[
     "common/loopback.c",
     "process/fresh_tmp.c",
     "common/unix_sockets.c",
+    "common/watchers.c",
 ];
 
 const LAUNCHER_SOURCES: &[&str] = &[
@@ -92,6 +93,7 @@ const LAUNCHER_SOURCES: &[&str] = &[
     "../library/common/refused_writes.c",
     "../library/common/unix_sockets.c",
     "../library/common/upstreams.c",
+    "../library/common/watchers.c",
     "agent/agent.c",
     "agent/agent_clock.c",
     "agent/agent_go.c",

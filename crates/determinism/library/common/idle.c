@@ -5,47 +5,28 @@
 #include "idle.h"
 
 #include <fcntl.h>
-#include <limits.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
-#include <sys/un.h>
 #include <time.h>
 
 #include "system.h"
+#include "watchers.h"
 
 /// How long the app must be asleep to count as idle. This is longer than the shortest timers, with which event
 /// loops defer work, and shorter than the periods of a runtime's background threads.
 enum { QUIET_NS = 5000000 };
 
-enum { MAX_DEPTH = 32, DIGITS = 20 };
+enum { MAX_DEPTH = 32 };
 
 /// The values of TIMING_VARIABLE. The watcher's parent changes WANTED to WATCHED in place, so that its
 /// descendants start no second watcher.
 enum { OFF = '0', WANTED = '1', WATCHED = '2' };
 
 static long call(long number, long a, long b, long c) { return kernel(number, a, b, c, 0, 0, 0); }
-
-static char *append(char *end, const char *text) {
-    size_t length = strlen(text);
-    return (char *)memcpy(end, text, length + 1) + length;
-}
-
-static char *append_number(char *end, uint64_t number) {
-    char digits[DIGITS + 1] = {0}, *first = digits + DIGITS;
-    do *--first = '0' + number % 10;
-    while (number /= 10);
-    return append(end, first);
-}
-
-static uint64_t take_number(const char **text) {
-    uint64_t number = 0;
-    for (; **text >= '0' && **text <= '9'; ++*text) number = number * 10 + (**text - '0');
-    return number;
-}
 
 // ---- Looking at the app ----
 
@@ -133,16 +114,6 @@ static void answer(long connection, long app) {
 
 // ---- The watcher process ----
 
-/// Closes every descriptor but `kept`, because the watcher must not keep the app's pipes and locks open.
-/// Returns the new number of `kept`.
-static long close_all_but(long kept) {
-    enum { CLOSE_RANGE = 436, USUAL_LIMIT = 1024 };
-    if (kept) call(SYS_dup3, kept, 0, 0);
-    if (call(CLOSE_RANGE, 1, ~0U, 0) < 0)
-        for (int file = 1; file < USUAL_LIMIT; file++) call(SYS_close, file, 0, 0);
-    return 0;
-}
-
 static _Noreturn void watch(long listener, long app) {
     // Death by another signal than SIGTERM would count as a failure of the app at a restart point.
     const uint64_t default_action[4] = {0}, blocked = ~(1ULL << (SIGTERM - 1)), orphaned = 1ULL << (SIGUSR1 - 1);
@@ -165,27 +136,6 @@ static _Noreturn void watch(long listener, long app) {
     for (;;) call(SYS_exit_group, 0, 0, 0);
 }
 
-/// The page's path may be too long for a socket address, so the socket is named through its directory.
-static long listen_beside(const char *page) {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    char parent[PATH_MAX] = ".";
-    const char *slash = strrchr(page, '/'), *name = slash ? slash + 1 : page;
-    if (strlen(page) >= PATH_MAX || strlen(name) > sizeof address.sun_path / 2) return -ENAMETOOLONG;
-    if (slash) memcpy(parent, page, name - page);
-    long directory = call(SYS_openat, AT_FDCWD, (long)parent, O_PATH);
-    if (directory < 0) return directory;
-    char *path = address.sun_path;
-    append(append(append(append_number(append(path, "/proc/self/fd/"), directory), "/"), name), ".idle");
-    call(SYS_unlinkat, AT_FDCWD, (long)path, 0);
-    long listener = call(SYS_socket, AF_UNIX, SOCK_STREAM, 0);
-    long error = listener < 0 ? listener : call(SYS_bind, listener, (long)&address, sizeof address);
-    // The sidecar may run as another user. The directory limits who has access.
-    if (!error) error = call(SYS_fchmodat, AT_FDCWD, (long)path, 0666);
-    if (!error) error = call(SYS_listen, listener, 8, 0);
-    call(SYS_close, directory, 0, 0);
-    return error ? error : listener;
-}
-
 /// Ends the process with a message. An app that continued without agreed timing would differ from the other
 /// replicas.
 static void refuse(const char *why) {
@@ -199,7 +149,7 @@ int begin_agreed_timing(const char *path, char *value) {
         refuse("byzantine: " TIMING_VARIABLE " has an unknown value. Set it to 1, or to 0.\n");
     if (*value != WANTED) return *value == WATCHED;
     *value = WATCHED;
-    long app = call(SYS_getpid, 0, 0, 0), listener = listen_beside(path);
+    long app = call(SYS_getpid, 0, 0, 0), listener = listen_beside(path, ".idle");
     // A child without an exit signal is invisible to the app's `wait` calls.
     long child = listener < 0 ? listener : call(SYS_clone, 0, 0, 0);
     if (!child) watch(listener, app);
