@@ -75,6 +75,11 @@ const SOURCES: &[&str] = &[
     "process/fresh_tmp.c",
     "common/unix_sockets.c",
     "common/watchers.c",
+    "timers/activity.c",
+    "timers/scheduler.c",
+    "timers/stops.c",
+    "timers/timers.c",
+    "timers/watcher.c",
 ];
 
 const LAUNCHER_SOURCES: &[&str] = &[

@@ -36,6 +36,7 @@ use std::time::Duration;
 use byzantine_base::config::{self, Behavior};
 use byzantine_base::error::SidecarError;
 use byzantine_base::message::rules::{HttpRules, RulesHistory};
+use byzantine_base::runtime::app_timers::AppTimers;
 use byzantine_base::runtime::interposer::Interposer;
 use byzantine_base::runtime::listeners::{self, Listeners, bind};
 use byzantine_base::runtime::process;
@@ -425,7 +426,9 @@ impl Foundation {
         let paths = self.config.http.unordered_paths.iter().cloned();
         let host = self.rules.at(Sequence(0)).host.clone();
         let gate = self.main.as_ref().map(|it| it.gate.clone());
-        let app = (self.config.app.address.clone(), gate);
+        let provided = self.config.app.determinism.as_ref();
+        let timers = provided.map_or_default(|it| AppTimers::of(&it.page));
+        let app = (self.config.app.address.clone(), gate, timers);
         Gateway::following(parts, fronts).passing_through(paths.collect(), app, host)
     }
 }

@@ -14,8 +14,9 @@ const LAUNCHER: &str = "crates/determinism/launcher/";
 
 /// A file may include files of its own folder and of earlier ones. The launcher may include only
 /// the first.
-const FOLDERS: [&str; 9] = [
-    "common", "process", "random", "legacy", "time", "runtimes", "files", "network", "entry",
+const FOLDERS: [&str; 10] = [
+    "common", "process", "random", "legacy", "timers", "time", "runtimes", "files", "network",
+    "entry",
 ];
 
 pub(crate) fn check() -> Done {

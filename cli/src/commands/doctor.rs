@@ -133,8 +133,8 @@ pub(crate) struct DoctorArguments {
     /// How long to watch for background work after each response
     #[arg(long, value_name = "DURATION", default_value = "500ms")]
     pause: humantime::Duration,
-    /// How long to leave an instance without requests, to find timers; up to 24h, and 0s skips the
-    /// check [default: 25s, or 0s with --pause 0s]
+    /// How long to leave an instance without requests, to find timers that are not agreed; up to 24h,
+    /// and 0s skips the check of timers [default: 25s, or 0s with --pause 0s]
     #[arg(long, value_name = "DURATION")]
     idle: Option<humantime::Duration>,
     /// How long a response may take, like spec.app.timeout in a manifest

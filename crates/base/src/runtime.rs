@@ -1,5 +1,6 @@
 //! Process-level building blocks: tasks, signals, listeners and resource limits.
 
+pub mod app_timers;
 pub mod backoff;
 pub mod connection_limit;
 pub mod gate;

@@ -177,6 +177,8 @@ features! {
     ReadOnlyOutside: 9, Library;
     /// Each upstream has a loopback address of its own, which `no_proxy` lists.
     UpstreamHosts: 9, Library;
+    /// The timers of Node.js, CPython and the JVM follow the agreed time.
+    AgreedTimers: 9, Library;
 }
 
 impl Feature {

@@ -2,6 +2,8 @@
 
 use std::fmt;
 
+use crate::timers::Agenda;
+
 /// In the order of `enum drift` in `library/common/page.h`, which has the most likely cause first.
 const CAUSES: &[&str] = &[
     "the request ran for more than half of its timeout, so the monotonic clock began to follow \
@@ -21,6 +23,8 @@ const CAUSES: &[&str] = &[
      temporary files in TMPDIR",
     "the app has several worker processes, and replicas give the same request to different \
      workers; run one worker, and add readers to serve reads in parallel",
+    "a timer fired while the request was waiting; if it waited for another program or service, \
+     the timers that fire meanwhile depend on the machine's speed",
 ];
 
 /// The low bits of the page's field have one cause each. Those above have the request's number.
@@ -31,6 +35,23 @@ const BITS: u32 = 16;
 pub struct Drift(&'static str);
 
 impl Drift {
+    /// What the app's timers may have to do with a response, if the library has noted no cause.
+    pub const fn of_timers(agenda: Agenda) -> Option<Self> {
+        if agenda.is_crowded() {
+            Some(Self(
+                "a thread of the app was still computing when the request began; finish such work \
+                 before the response, or within the run of its timer",
+            ))
+        } else if agenda.has_real_timers() {
+            Some(Self(
+                "the app has a timer that fires by this machine's clock, as those of Go, Ruby and \
+                 .NET do; if it changes the app's state, replace it with a schedule",
+            ))
+        } else {
+            None
+        }
+    }
+
     /// The most likely cause in the page's field, if that is about this request. The app can write
     /// anything there.
     pub(crate) fn decode(field: u64, request: u64) -> Option<Self> {

@@ -14,6 +14,7 @@ mod page;
 pub mod reader;
 mod secret;
 pub mod threaded_start;
+pub mod timers;
 mod timing;
 mod upstreams;
 pub mod workers;

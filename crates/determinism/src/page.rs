@@ -10,6 +10,7 @@ use std::time::Duration;
 use byzantine_behavior::Feature;
 
 use crate::library::replace;
+use crate::timers::{AGENDA_BYTES, Agenda};
 use crate::{Behavior, Drift, Key};
 
 const VERSION: u64 = 1;
@@ -41,11 +42,15 @@ const ANSWERED: u64 = LENGTH_V3;
 const DRIFT: u64 = ANSWERED + 8;
 const LENGTH_V6: u64 = DRIFT + 24 + 512;
 
+/// A page of behavior V9 continues with `library/common/agenda.h`.
+pub(crate) const AGENDA: u64 = LENGTH_V6;
+
 /// The features that made the page longer, each with the new length.
-const EXTENSIONS: [(Feature, u64); 3] = [
+const EXTENSIONS: [(Feature, u64); 4] = [
     (Feature::AgreedFiles, LENGTH_V2),
     (Feature::RandomPerLength, LENGTH_V3),
     (Feature::DriftCauses, LENGTH_V6),
+    (Feature::AgreedTimers, AGENDA + AGENDA_BYTES),
 ];
 
 /// The app may run as another user than the sidecar. The directory limits who has access.
@@ -197,6 +202,17 @@ impl Page {
             return Ok(None);
         }
         Ok(Drift::decode(number(&self.file, DRIFT)?, self.sent))
+    }
+
+    /// What the program reports of its timers.
+    ///
+    /// # Errors
+    /// What the system says.
+    pub fn agenda(&self) -> io::Result<Agenda> {
+        if !self.behavior.has(Feature::AgreedTimers) {
+            return Ok(Agenda::default());
+        }
+        Agenda::read(&self.file)
     }
 
     /// Whether the library saw the program read the last request. If not, the program has its own

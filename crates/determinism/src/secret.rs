@@ -78,6 +78,11 @@ impl Secret {
         Key(Zeroizing::new(self.derive(b"byzantine-key", public)))
     }
 
+    /// The key of the random numbers that timers draw just before the request or stop with `key`.
+    pub fn timer_key(&self, key: &Key) -> Key {
+        Key(Zeroizing::new(self.derive(b"byzantine-timers", &key.0)))
+    }
+
     /// The key of the random numbers that an app draws before its first request.
     pub fn start_key(&self) -> Key {
         Key(Zeroizing::new(self.derive(b"byzantine-start", &[0; 32])))

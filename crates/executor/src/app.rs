@@ -26,4 +26,5 @@ pub(super) mod snapshot_io;
 pub(super) mod stamp;
 mod stream;
 pub(super) mod supervisor;
+mod timers;
 mod unread_body;

@@ -107,8 +107,9 @@ impl Rerun {
             instance: None,
             reader: None,
         };
-        let ports = Ports::open(&config.outbound.upstreams)?;
-        *rerun.app.outcalls() = ports.map(|it| Outcalls::new(it, waiting, log, None));
+        if let Some(ports) = Ports::open(&config.outbound.upstreams)? {
+            (rerun.app).set_outcalls(Outcalls::new(ports, waiting, log, None));
+        }
         Ok(rerun)
     }
 
@@ -191,7 +192,11 @@ impl Rerun {
     /// Returns the restart point before `item`, if there is one, and sets the time and randomness
     /// for the app's shutdown. The app must then be stopped, and started again after
     /// [`Rerun::pass`]. Call this for every item, in order.
-    pub fn stop_before(&mut self, batch: &Execution, item: &ExecutionItem) -> Option<RestartPoint> {
+    pub async fn stop_before(
+        &mut self,
+        batch: &Execution,
+        item: &ExecutionItem,
+    ) -> Option<RestartPoint> {
         let (_, points) = self.directory.as_mut()?;
         let ordinal = ordinal(item)?;
         points.expect_recovery(&self.chain);
@@ -201,8 +206,7 @@ impl Rerun {
             time: batch.times.of(ordinal).millis(),
             request: for_sidecars(item, &self.chain),
         })?;
-        self.app.client().close_kept();
-        self.app.inputs().stop_at(point);
+        self.app.prepare_stop(point).await;
         Some(point)
     }
 

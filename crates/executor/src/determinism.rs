@@ -12,8 +12,9 @@ use byzantine_base::config::{App, StateKind};
 use byzantine_base::error::SidecarError;
 use byzantine_behavior::{Feature, LibraryVersion};
 use byzantine_config::{Config, Upstream};
-use byzantine_consensus::{Execution, UnixMicros};
+use byzantine_consensus::{Execution, UnixMicros, UnixMillis};
 use byzantine_determinism::reader::ReaderRecord;
+use byzantine_determinism::timers::Agenda;
 use byzantine_determinism::{Key, Outbound, OutboundPolicy, Page, Secret, Start, UpstreamFile};
 use byzantine_proof::Digest;
 use byzantine_store::directory_snapshots::RestartPoint;
@@ -46,6 +47,12 @@ pub(super) struct Moment {
     key: Key,
 }
 
+impl Moment {
+    pub(super) const fn millis(&self) -> u64 {
+        self.time.millis().0
+    }
+}
+
 /// The time and randomness of one app.
 #[derive(Debug)]
 pub struct Inputs {
@@ -70,6 +77,7 @@ pub struct Inputs {
     start: Start,
     behavior: LibraryVersion,
     policy: OutboundPolicy,
+    occasion: Occasion,
 }
 
 impl Inputs {
@@ -102,6 +110,7 @@ impl Inputs {
             start: Start::Fresh,
             behavior,
             policy: OutboundPolicy::default(),
+            occasion: Occasion::Replay,
         })
     }
 
@@ -223,6 +232,7 @@ impl Inputs {
             start: Start::Fresh,
             behavior: LibraryVersion::LATEST,
             policy: OutboundPolicy::default(),
+            occasion: Occasion::Replay,
         }
     }
 
@@ -253,6 +263,23 @@ impl Inputs {
         Moment { time, key }
     }
 
+    /// What the timers find that fire just before `moment`.
+    pub(super) fn timers_before(&self, moment: &Moment) -> Moment {
+        let (time, key) = (moment.time, self.secret.timer_key(&moment.key));
+        Moment { time, key }
+    }
+
+    /// What the app reports of its timers.
+    pub(super) fn agenda(&self) -> Agenda {
+        let read = self.page.as_ref().and_then(|it| it.agenda().ok());
+        read.unwrap_or_default()
+    }
+
+    /// Whether the app can have agreed timers.
+    pub(super) fn may_have_timers(&self) -> bool {
+        self.page.is_some() && self.behavior.has(Feature::AgreedTimers)
+    }
+
     /// Tells an unmodified app what the next request finds.
     pub(super) fn enter(&mut self, Moment { time, key }: &Moment, occasion: Occasion) {
         self.write(|page| page.begin_at(Duration::from_micros(time.0), key));
@@ -269,7 +296,13 @@ impl Inputs {
         self.write(|page| page.finish());
     }
 
+    /// Why the app has got its last call.
+    pub(super) const fn occasion(&self) -> Occasion {
+        self.occasion
+    }
+
     fn declare(&mut self, occasion: Occasion) {
+        self.occasion = occasion;
         if let (Some(outbound), Some(page)) = (&mut self.outbound, &self.page)
             && let Err(error) = outbound.begin(page, occasion == Occasion::Replay)
         {
@@ -278,11 +311,12 @@ impl Inputs {
         }
     }
 
-    /// Sets what the app finds while it shuts down at a restart point. The clock of the last request
-    /// has run on since, differently on each replica.
-    pub(super) fn stop_at(&mut self, point: RestartPoint) {
+    /// What the app finds while it shuts down at a restart point. The clock of the last request has
+    /// run on since, differently on each replica.
+    pub(super) fn stop_at(&self, point: RestartPoint) -> Moment {
         let key = self.starts().stop_key(point.ordinal);
-        self.write(|page| page.interrupt(point.time, &key));
+        let time = UnixMillis(point.time).micros();
+        Moment { time, key }
     }
 
     /// Sets what the app finds when it starts at a restart point, or at the first base.

@@ -18,6 +18,7 @@ use byzantine_base::message::outcall::{OutcallRequest, OutcallResponse};
 use byzantine_base::message::problem::{Problem, ProblemKind};
 use byzantine_base::message::request::{Hosts, RequestRules};
 use byzantine_base::message::response::Responder;
+use byzantine_base::runtime::app_timers::AppTimers;
 use byzantine_base::runtime::tasks::lock;
 use byzantine_behavior::LibraryVersion;
 use byzantine_config::Upstream;
@@ -167,6 +168,9 @@ impl SoloApp {
     /// If a port is taken, or a file cannot be written.
     pub fn open_upstreams(mut self, upstreams: &[Upstream]) -> Result<Self, SidecarError> {
         self.ports = Ports::open(upstreams)?.map(Box::new);
+        if let Some(ports) = &self.ports {
+            self.timers().follow_outcalls(ports.counter());
+        }
         self.caller.inputs().lead_to(&self.app, upstreams)?;
         Ok(self)
     }
@@ -220,7 +224,10 @@ impl SoloApp {
         let public = seed.to_string().parse().map_err(|_| malformed())?;
         sent.headers_mut().insert("byzantine-seed", public);
         let sent = Outgoing::in_memory(sent);
-        stamp.begin(self.caller.inputs(), self.occasion);
+        let moment = stamp.moment(self.caller.inputs());
+        // The outcalls of timers must not meet the desk.
+        self.caller.fire_timers(&moment, self.occasion).await;
+        self.caller.announce(moment, self.occasion);
         let is_write = matches!(&*request.method, "POST" | "PUT" | "PATCH" | "DELETE");
         let desk = self
             .ports
@@ -264,13 +271,23 @@ impl SoloApp {
         let sent = rules.unordered(&request, "", Full::new(body));
         let connected = self.caller.client().connect().await;
         let mut sender = connected.map_err(|failure| self.explain(&failure))?;
-        Ok(sender.send_request(sent.ok_or_else(malformed)?))
+        let (head, timers) = (
+            sender.send_request(sent.ok_or_else(malformed)?),
+            self.timers(),
+        );
+        Ok(async move { timers.during(head).await })
     }
 
     /// Moves the agreed clock, as the request of another client does.
-    pub fn pass_time(&mut self, time: u64, seed: Digest) {
-        let inputs = self.caller.inputs();
-        inputs.interrupt(&inputs.moment(UnixMillis(time).micros(), &seed));
+    pub async fn pass_time(&mut self, time: u64, seed: Digest) {
+        let moment = (self.caller.inputs()).moment(UnixMillis(time).micros(), &seed);
+        self.caller.fire_timers(&moment, self.occasion).await;
+        self.caller.inputs().interrupt(&moment);
+    }
+
+    /// For a caller that has its own connection to the app.
+    pub fn timers(&self) -> AppTimers {
+        self.caller.client().timers().clone()
     }
 
     /// Prepares the app for SIGTERM at a restart point.

@@ -158,7 +158,7 @@ impl ExecutorParts {
                 blobs: Arc::clone(&self.blobs),
             };
             let (waiting, telemetry) = (caller.inputs().upstreams(), Arc::clone(&self.telemetry));
-            *caller.outcalls() = Some(Outcalls::new(ports, waiting, log, Some(telemetry)));
+            caller.set_outcalls(Outcalls::new(ports, waiting, log, Some(telemetry)));
         }
         caller
     }

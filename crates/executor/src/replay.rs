@@ -302,6 +302,8 @@ impl Replayer {
                     Some((_, sent)) => self.check(replay, call, sent).await?,
                     None => self.replay_call(replay, call).await?,
                 }
+            } else {
+                Box::pin(replay.app.omit(call.ordered, occasion)).await;
             }
             (replay.passed)(ordinal);
             self.pause_after(replay, item, ordinal).await?;

@@ -44,6 +44,7 @@ use byzantine_base::config::ProofTransport;
 use byzantine_base::config::limits::{REQUEST_OVERHEAD, TRANSFER_BYTES, buffered_bytes};
 use byzantine_base::message::problem::{Problem, ProblemKind};
 use byzantine_base::message::request::{RequestRules, addresses, check_sha512, names_sha512};
+use byzantine_base::runtime::app_timers::AppTimers;
 use byzantine_base::runtime::connection_limit::{Visitor, Work};
 use byzantine_base::runtime::gate::Gate;
 use byzantine_base::runtime::interposer::Interposer;
@@ -184,19 +185,21 @@ impl Gateway {
     /// what it sees as `Host`.
     #[must_use]
     pub fn passing(self, paths: BTreeSet<String>, address: String, host: String) -> Self {
-        self.passing_through(paths, (address, None), host)
+        self.passing_through(paths, (address, None, AppTimers::default()), host)
     }
 
-    /// The same, but with a gate the app has such connections only while that is open.
+    /// The same, but with a gate the app has such connections only while that is open. Its time
+    /// passes while it has one.
     #[must_use]
     pub fn passing_through(
         self,
         paths: BTreeSet<String>,
-        (address, gate): (String, Option<Gate>),
+        (address, gate, timers): (String, Option<Gate>, AppTimers),
         host: String,
     ) -> Self {
         let gate = gate.unwrap_or_else(|| Gate::new(true));
-        let unordered = (!paths.is_empty()).then(|| Unordered::new(address, gate, host, paths));
+        let unordered =
+            (!paths.is_empty()).then(|| Unordered::new(address, gate, timers, host, paths));
         Self { unordered, ..self }
     }
 

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use byzantine_base::config::limits::SLOWEST_CLIENT;
 use byzantine_base::message::problem::{Problem, ProblemKind};
 use byzantine_base::message::request::RequestRules;
+use byzantine_base::runtime::app_timers::AppTimers;
 use byzantine_base::runtime::gate::Gate;
 use byzantine_base::runtime::progress::Progress;
 use byzantine_consensus::{Body, Request};
@@ -46,6 +47,7 @@ pub(super) struct Unordered {
     app: Gate,
     /// Open until the gateway stops.
     serving: Gate,
+    timers: AppTimers,
 }
 
 /// Marks the response that is an event stream. Nobody can wait for its end.
@@ -54,13 +56,20 @@ pub(super) struct Endless;
 
 impl Unordered {
     /// `address` is the app's `host:port`, `host` what it sees as `Host`.
-    pub(super) fn new(address: String, app: Gate, host: String, paths: BTreeSet<String>) -> Self {
+    pub(super) fn new(
+        address: String,
+        app: Gate,
+        timers: AppTimers,
+        host: String,
+        paths: BTreeSet<String>,
+    ) -> Self {
         Self {
             address,
             host,
             paths,
             app,
             serving: Gate::new(true),
+            timers,
         }
     }
 
@@ -131,8 +140,9 @@ impl Unordered {
         let stream = TokioIo::new(tokio::io::join(ShortReads(reads), writes));
         let (mut sender, connection) = http1::handshake(stream).await?;
         // The response or its body reports a failure.
+        let timers = self.timers.clone();
         self.app
-            .execute(async move { drop((connection.await, kept)) });
+            .execute(async move { drop((timers.during(connection).await, kept)) });
         Ok(sender.send_request(request).await?)
     }
 }

@@ -29,6 +29,8 @@ pub(super) enum Kind {
     WorkAfterResponse,
     /// The response depends on an idle period before the request.
     Timer,
+    /// Two instances respond differently after their agreed timers have fired.
+    AgreedTimer,
     /// Two instances respond differently to the requests of one batch.
     ConcurrentClients,
     /// The response has another status than the recorded client got.
@@ -222,6 +224,7 @@ impl Problem {
                 | Kind::Restart
                 | Kind::RestartPoint
                 | Kind::Timer
+                | Kind::AgreedTimer
                 | Kind::ConcurrentClients
                 | Kind::UnorderedPath
                 | Kind::WorkAfterResponse
@@ -372,9 +375,14 @@ const SAME_OUTCALLS: &str = "the relay sends an outcall only if a quorum asks fo
     port or a measured duration, and start one worker process";
 
 /// The advice for work that no request causes.
-pub(super) const NO_TIMERS: &str = "timers fire at other moments on each replica, and a replay \
-    does not wait for them: turn off the app's scheduler, and let a request run the job, with \
-    --schedule in `byz run` or spec.schedules in a manifest";
+pub(super) const NO_TIMERS: &str = "this app's timers fire at other moments on each replica, and a \
+    replay does not wait for them: turn off the app's scheduler, and let a request run the job, with \
+    --schedule in `byz run` or spec.schedules in a manifest. Timers are agreed only in Node.js, \
+    CPython and the JVM, with Memory or Directory state";
+
+/// The advice for an agreed timer whose work differs.
+const SAME_JOBS: &str = "a timer's work must be as deterministic as a handler's: let it depend only \
+    on the app's state, the clock and random numbers, and run one job at a time";
 
 /// The advice for work that continues after the response.
 pub(super) const FINISH_FIRST: &str = "finish the work before sending the response: background \
@@ -398,6 +406,7 @@ fn sides(kind: Kind, differs: &Differs) -> ([&'static str; 2], &'static str) {
             loss_advice(differs),
         ),
         Kind::Timer => (["in a replay", "after an idle period"], NO_TIMERS),
+        Kind::AgreedTimer => (["in one instance a day later", "in another"], SAME_JOBS),
         Kind::WorkAfterResponse => (
             ["with a pause between requests", "without one"],
             FINISH_FIRST,

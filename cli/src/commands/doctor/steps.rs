@@ -373,7 +373,7 @@ impl Observations {
         }
         if !settings.idle.is_zero() {
             let period = humantime::format_duration(settings.idle);
-            progress.next(&format!("leaving one idle for {period}"));
+            progress.next(&format!("trying its timers, for at most {period}"));
             self.idle = Some(timers::examine(settings, copy, &expected).await?);
         }
         if has_restart_point {

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use byzantine_determinism::Destination;
+use byzantine_determinism::timers::{IF_OVERRUN, OVERRUN};
 use byzantine_determinism::{reader, workers};
 use byzantine_host::app::refusals::Refusal;
 use byzantine_status::FileCause;
@@ -158,6 +159,10 @@ impl Warning {
     pub(super) fn timer(path: &Path) -> Self {
         let message = format!("the app writes {} while it is idle", path.display());
         Self::new("timer", message, NO_TIMERS).about(path)
+    }
+
+    pub(super) fn endless_timer() -> Self {
+        Self::new("endless-timer", OVERRUN.to_owned(), IF_OVERRUN)
     }
 
     pub(super) fn late_work(exchange: &Exchange, activity: &Activity) -> Self {

@@ -202,6 +202,11 @@ static int64_t count_tick(const struct goroutine *receiver, uint64_t request, in
     return advance_ms(own, steps_for(own, own->ticks + own->rounds));
 }
 
+/// Behavior V9: a timer that is set or that ticks then is the app's own, and no handler waits for it.
+static int is_between_calls(void) {
+    return HAS(agent.page->behavior, AGREED_TIMERS) && agent.page->answered == agent.page->running;
+}
+
 /// A function whose stack must grow starts again, and so calls this twice.
 void go_wait(enum role role, const struct goroutine *self, int64_t arguments[4]) {
     if (role == PARSES_HEADER) return note_header(self, (const char *)arguments[0], arguments[1]);
@@ -211,6 +216,7 @@ void go_wait(enum role role, const struct goroutine *self, int64_t arguments[4])
     int64_t real = now.tv_sec * NS_PER_S + now.tv_nsec;
     uint64_t request = request_of(agent.page);
     struct waiter *waiter = waiter_of(self, request, real);
+    if (role != SETS_DEADLINE && is_between_calls()) agent.page->agenda.has_real_timers = 1;
     if (role == SENDS_TICK) {
         // Since Go 1.23 this is how late the tick is, which would be subtracted from its time.
         arguments[3] = 0;

@@ -33,3 +33,4 @@
 #define FRESH_TMP 9 // In a pod, `/tmp` is empty at each start of the app's container.
 #define READ_ONLY_OUTSIDE 9 // Under `byz run`, repositories and files outside the project are read-only.
 #define UPSTREAM_HOSTS 9 // Each upstream has a loopback address of its own, which `no_proxy` lists.
+#define AGREED_TIMERS 9 // The timers of Node.js, CPython and the JVM follow the agreed time.

@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 #include <time.h>
 
+#include "agenda.h"
 #include "system.h"
 #include "watchers.h"
 
@@ -68,6 +69,7 @@ static void add_process(struct activity *activity, uint64_t id, int depth);
 static void add_thread(struct activity *activity, long threads, const char *id, int depth) {
     char text[8192];
     read_of_thread(threads, id, "/status", text, sizeof text);
+    if (after_label(text, "Name:\t" TIMER_WATCHER "\n")) return;
     add_status(activity, text);
     read_of_thread(threads, id, "/children", text, sizeof text);
     activity->sum += take_number(&id) << 32;

@@ -41,6 +41,12 @@ void *map_beside(const char *path, const char *suffix, size_t size) {
     return at < 0 && at > -4096 ? NULL : (void *)at;
 }
 
+static void clear_agenda(struct agenda *agenda) {
+    for (int i = 0; i < agenda->used && i < TIMERS; i++) agenda->timers[i].state = TIMER_FREE;
+    memset(agenda, 0, offsetof(struct agenda, timers));
+    agenda->first = SYSTEM(getpid);
+}
+
 /// Resets the page for a start of the app. An app that keeps its data would generate the same identifiers
 /// again, so the sidecar writes the time 0 for it, and it gets the real time and a key from the kernel.
 static void begin(struct page *new) {
@@ -49,6 +55,7 @@ static void begin(struct page *new) {
     start_numbering(new);
     for (int i = 0; i < LENGTH_STREAMS && HAS(new->behavior, RANDOM_PER_LENGTH); i++) new->start_lengths.blocks[i] = 0;
     if (HAS(new->behavior, AGREED_MONOTONIC)) new->noticed[0] = new->noticed[1] = 0;
+    if (HAS(new->behavior, AGREED_TIMERS)) clear_agenda(&new->agenda);
     new->starting = 1;
     new->running = new->sent;
 }

@@ -5,6 +5,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agenda.h"
 #include "behavior.h"
 
 /// The agreed time and random key of one request, or of the app's start, and how much the app has used them.
@@ -47,6 +48,7 @@ enum drift {
     DRIFT_JAIL,
     DRIFT_NAME,
     DRIFT_WORKERS,
+    DRIFT_EXPIRY,
 };
 
 enum { DRIFT_BITS = 16, TEMPLATES = 64 };
@@ -74,10 +76,14 @@ struct page {
     _Atomic uint64_t drift;      // a request's number, above one bit for each `enum drift`
     _Atomic uint64_t noticed[2]; // the state of time/monotonic.c
     _Atomic uint64_t templates[TEMPLATES]; // the state of files/temporary.c
+
+    // A page of behavior V6 to V8 ends here.
+    struct agenda agenda;
 };
 
 enum { PAGE_VERSION = 1 };
-_Static_assert(sizeof(struct moment) == 72 && sizeof(struct page) == 5488, "src/page.rs differs");
+_Static_assert(sizeof(struct moment) == 72 && offsetof(struct page, agenda) == 5488, "src/page.rs differs");
+_Static_assert(sizeof(struct agenda) == 526416 && offsetof(struct agenda, stepped) == 8, "src/timers.rs differs");
 _Static_assert(offsetof(struct page, running) == 232, "src/page.rs differs");
 _Static_assert(offsetof(struct page, request_lengths) == 3408, "src/page.rs differs");
 

@@ -11,6 +11,7 @@
 #include "../runtimes/python.h"
 #include "../time/monotonic.h"
 #include "../time/python_lock.h"
+#include "../timers/timers.h"
 
 /// Runs before `main`. build.rs sets its place among the library's other constructors.
 __attribute__((constructor)) static void start(void) {
@@ -20,6 +21,9 @@ __attribute__((constructor)) static void start(void) {
         if (shared_with(AGREED_MONOTONIC)) agree_on_monotonic(shared());
         else agree_on_durations();
     }
+    // Bun and Deno have some of Node's symbols, but wait without the C library.
+    if (find_anywhere("_ZN4node5StartEiPPc")) agree_on_timers(NODE);
+    if (find_anywhere("Py_IsInitialized")) agree_on_timers(PYTHON);
     watch_inherited();
     note_inherited_devices();
     find_python_lock();

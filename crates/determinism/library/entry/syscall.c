@@ -10,6 +10,7 @@
 #include "../process/symbols.h"
 #include "../time/clock.h"
 #include "../time/polling.h"
+#include "../timers/timers.h"
 
 PUBLIC long wrap_syscall(long, long, long, long, long, long, long) __asm__("syscall");
 PUBLIC int wrap_renameat2(int, const char *, int, const char *, unsigned) __asm__("renameat2");
@@ -29,9 +30,20 @@ static long futex(long word, long operation, long value, long timeout, long othe
         clockid_t clock = operation & ON_WALL_CLOCK ? CLOCK_REALTIME : CLOCK_MONOTONIC;
         ns = to_ns(at.tv_sec, at.tv_nsec) - real_ns(clock);
     }
-    long result = ORIGINAL(syscall)(SYS_futex, word, operation, value, timeout, other, mask);
+    struct timer *timer = waits && time ? set_timer(FOR_LOCK, command == WAIT ? ns : time_to_deadline()) : NULL;
+    long result = ORIGINAL(syscall)(SYS_futex, word, operation, value, timer ? (long)&timer->limit : timeout, other, mask);
+    if (has_expired(timer) && result < 0 && errno == EINTR) errno = ETIMEDOUT;
     if (waits) note_wait(WAIT_SEMAPHORE, ns, result < 0 && errno == ETIMEDOUT);
     return result;
+}
+
+static long wait_for_events(long set, long events, long most, int ms, long mask, long mask_size) {
+    note_waiting();
+    struct timer *timer = set_timer(FOR_LOOP, (int64_t)ms * NS_PER_MS);
+    long ready = ORIGINAL(syscall)(SYS_epoll_pwait, set, events, most, timer ? -1 : ms, (long)MASK_FOR(timer, mask), mask_size);
+    if (has_expired(timer) && ready < 0 && errno == EINTR) ready = 0;
+    note_wait(WAIT_EVENTS, (int64_t)ms * NS_PER_MS, ready == 0);
+    return ready;
 }
 
 static __attribute__((noinline)) long observed(long number, long a, long b, long c, long d, long e,
@@ -40,9 +52,8 @@ static __attribute__((noinline)) long observed(long number, long a, long b, long
     if (number == SYS_close) settle(a);
     if (number == SYS_utimensat) return with_errno(set_times((struct place){a, (char *)b, d}, (void *)c));
     if (number == SYS_renameat2) return wrap_renameat2(a, (char *)b, c, (char *)d, e);
-    if (number == SYS_epoll_pwait) note_waiting();
+    if (number == SYS_epoll_pwait) return wait_for_events(a, b, c, d, e, f);
     long result = ORIGINAL(syscall)(number, a, b, c, d, e, f);
-    if (number == SYS_epoll_pwait) note_wait(WAIT_EVENTS, (int64_t)(int)d * NS_PER_MS, result == 0);
     if (number == SYS_statx && result == 0) adjust_statx((struct place){a, (char *)b, c}, (void *)e);
     if (number == SYS_newfstatat && result == 0) adjust_stat((struct place){a, (char *)b, d}, (void *)c);
     if (number == SYS_fstat && result == 0) adjust_stat((struct place){a, NULL, 0}, (void *)b);

@@ -6,9 +6,11 @@
 #include "../process/symbols.h"
 #include "../process/workers.h"
 #include "../runtimes/threaded_start.h"
+#include "../timers/timers.h"
 
 static void before_accept(int listener) {
     end_threaded_start();
+    note_serving();
     note_acceptor(shared(), listener);
     note_reached();
 }

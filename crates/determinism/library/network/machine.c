@@ -15,6 +15,7 @@
 #include "../common/upstreams.h"
 #include "../process/shared_page.h"
 #include "../process/symbols.h"
+#include "../timers/timers.h"
 #include "resolved_names.h"
 
 extern char **environ;
@@ -43,7 +44,7 @@ WRAP(int, bind, int file, const void *address, uint32_t length) {
 
 WRAP(int, listen, int file, int backlog) {
     int result = ORIGINAL(listen)(file, backlog);
-    if (!result) note_listener(file), note_own_socket(file);
+    if (!result) note_listener(file), note_own_socket(file), note_listening(file);
     return result;
 }
 

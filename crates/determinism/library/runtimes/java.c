@@ -10,6 +10,7 @@
 #include "../process/shared_page.h"
 #include "../process/symbols.h"
 #include "../random/streams.h"
+#include "../timers/timers.h"
 #include "class_file.h"
 #include "runtimes.h"
 
@@ -170,6 +171,7 @@ static int create(void *machine, void *java, struct arguments *given) {
     for (int i = 0; i < given->count; i++) options[all.count++] = given->options[i];
     // `main` runs on the thread that creates the JVM, which is not the process's first.
     become_main_thread();
+    agree_on_timers(JAVA);
     return original(machine, java, &all);
 }
 

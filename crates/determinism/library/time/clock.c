@@ -53,7 +53,7 @@ static void show_other(clockid_t clock, struct timespec *reading) {
         if (is_monotonic) show_monotonic(reading);
     } else if (is_monotonic || clock == CLOCK_MONOTONIC_RAW || clock == CLOCK_BOOTTIME) {
         *reading = to_timespec(read_monotonic());
-    } else if (is_processor) {
+    } else if (is_processor && is_processor_time_agreed()) {
         *reading = to_timespec(read_processor_time(to_ns(reading->tv_sec, reading->tv_nsec)));
     }
 }

@@ -8,6 +8,7 @@
 #include "../legacy/durations.h"
 #include "../process/real_clock.h"
 #include "../process/symbols.h"
+#include "../timers/timers.h"
 #include "clock.h"
 #include "monotonic.h"
 
@@ -40,6 +41,8 @@ WRAP(int, timerfd_settime, int timer, int flags, const struct itimerspec *settin
     struct itimerspec copy;
     release_durations();
     setting = from_now(setting, &flags, &copy);
+    if (has_agreed_timers() && setting && !(flags & TIMER_ABSTIME))
+        note_timer_file(timer, to_ns(setting->it_value.tv_sec, setting->it_value.tv_nsec));
     return ORIGINAL(timerfd_settime)(timer, flags, setting, previous);
 }
 

@@ -5,15 +5,15 @@
 // begins. The clock then advances separately for each thread, by the time that the thread has waited, until the
 // request is long over. The sidecar announces a request before it connects, so no timeout of that connection
 // spans the step.
+//
+// A process with agreed timers has the monotonic clock of timers/timers.c instead.
 #include "monotonic.h"
 
 #include "../common/nanoseconds.h"
 #include "../common/system.h"
 #include "../process/real_clock.h"
 #include "../process/symbols.h"
-
-/// The clock counts from this time, in ms, so that it cannot be taken for the wall clock.
-static const int64_t ORIGIN = 1500000000000;
+#include "../timers/timers.h"
 
 /// After a response the clock stays frozen for this long, for work that follows the response. Then the clock
 /// runs, so that the timers of an idle app expire.
@@ -89,7 +89,7 @@ static int enter_period(int64_t real) {
     int64_t began = noticed(ANNOUNCED, period, real), ms = moment_of(period)->time;
     // The time is 0 for an app that starts with the real time.
     if (!ms) ms = (real_ns(CLOCK_REALTIME) - (real - began)) / NS_PER_MS;
-    int64_t base = (ms > ORIGIN ? ms - ORIGIN : 1) * NS_PER_MS;
+    int64_t base = monotonic_at(ms);
     int64_t own = thread.base + thread.moved + thread.spun;
     int is_early = base < first.lowest;
     if (is_early) base = first.lowest;
@@ -115,6 +115,7 @@ static int64_t running_for(int64_t real) {
 }
 
 static int64_t shown(int64_t real) {
+    if (has_agreed_timers()) return timer_clock();
     enter_period(real);
     if (thread.timer_due && real >= thread.timer_due) {
         if (thread.timer_end > thread.moved) thread.moved = thread.timer_end;
@@ -153,9 +154,12 @@ void agree_on_monotonic(struct page *shared) {
     enter_period(real_ns(CLOCK_MONOTONIC));
 }
 
-int is_monotonic_agreed(void) { return page != NULL; }
+int is_monotonic_agreed(void) { return page || has_agreed_timers(); }
+
+int is_processor_time_agreed(void) { return page != NULL; }
 
 int64_t read_monotonic(void) {
+    if (has_agreed_timers()) return read_timer_clock();
     int64_t real = real_ns(CLOCK_MONOTONIC);
     count_reading(real);
     return shown(real);
@@ -169,6 +173,7 @@ int64_t read_processor_time(int64_t used) {
 }
 
 void uncount_reading(void) {
+    if (has_agreed_timers()) return uncount_timer_reading();
     if (page && thread.readings && thread.readings-- > FREE_READINGS) thread.spun -= SPIN_STEP;
 }
 
@@ -184,7 +189,7 @@ void monotonic_request_read(void) {
 
 int is_monotonic_deadline(const struct timespec *deadline) {
     int64_t now = shown(real_ns(CLOCK_MONOTONIC)) / NS_PER_S;
-    return deadline->tv_sec < now + ORIGIN / 1000 / 2;
+    return deadline->tv_sec < now + MONOTONIC_ORIGIN / 1000 / 2;
 }
 
 int64_t until_monotonic(const struct timespec *deadline) {
@@ -217,10 +222,12 @@ void monotonic_wait_ends(enum wait_kind kind, int64_t ns, int expired) {
     if (!expired && thread.moved < 0) thread.moved = 0;
     int counts = ns > 0 && (expired || (kind == WAIT_EVENTS && is_overdue(ns, real)));
     if (counts) thread.moved += ns, thread.interrupted = 0, thread.is_at_deadline = 1;
-    if (!enter_period(real) && counts && kind == WAIT_EVENTS && thread.has_read_head) note_drift(page, DRIFT_TIMER);
+    int is_in_request = !enter_period(real) && thread.has_read_head && !has_agreed_timers();
+    if (is_in_request && counts && kind == WAIT_EVENTS) note_drift(page, DRIFT_TIMER);
 }
 
 void monotonic_timer_set(int64_t ns) {
+    if (has_agreed_timers()) return;
     int64_t real = real_ns(CLOCK_MONOTONIC);
     shown(real);
     thread.timer_due = ns ? real + ns : 0;

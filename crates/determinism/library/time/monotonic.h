@@ -11,12 +11,14 @@ void agree_on_monotonic(struct page *page);
 
 int is_monotonic_agreed(void);
 
+int is_processor_time_agreed(void);
+
+/// What this thread is to see in place of the processor time `used`, if `is_processor_time_agreed`.
+int64_t read_processor_time(int64_t used);
+
 // ---- Call these only if `is_monotonic_agreed` ----
 
 int64_t read_monotonic(void);
-
-/// What this thread is to see in place of the processor time `used`.
-int64_t read_processor_time(int64_t used);
 
 /// Whether a deadline that does not name its clock belongs to a monotonic one.
 int is_monotonic_deadline(const struct timespec *deadline);

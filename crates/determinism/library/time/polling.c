@@ -18,6 +18,7 @@
 #include "../process/real_clock.h"
 #include "../process/shared_page.h"
 #include "../random/timer_threads.h"
+#include "../timers/timers.h"
 #include "monotonic.h"
 
 // A loop that sleeps: each round is a wait that expired, followed by a reading.
@@ -88,6 +89,8 @@ void note_waiting(void) {
 
 void note_deadline(int64_t ns) { until_deadline = shared_with(STEADY_CLOCK) ? ns + 1 : 0; }
 
+int64_t time_to_deadline(void) { return until_deadline - 1; }
+
 /// The runtime has read a monotonic clock to compute the deadline for its lock. That reading must not count.
 void note_contention(void) {
     if (thread.round.other_readings) thread.round.other_readings--;
@@ -99,7 +102,9 @@ void note_wait(enum wait_kind kind, int64_t ns, int expired) {
     if (until_deadline) ns = until_deadline - 1;
     count_wait(ns, expired);
     monotonic_wait_ends(kind, ns, expired);
-    if (ns != 0) note_wakeup(expired);
+    note_end_of_wait(ns, !ns && expired && kind == WAIT_EVENTS);
+    if (ns != 0 && !has_agreed_timers()) note_wakeup(expired);
+    if (ns >= NS_PER_S && expired && !has_agreed_timers()) note_real_timer();
     if (ns == 0) {
         round->has_yielded |= expired;
     } else if (!expired) {

@@ -9,6 +9,9 @@ void note_waiting(void);
 /// Behavior V6: records the time until the deadline of the current wait, by the clock that the thread sees.
 void note_deadline(int64_t ns);
 
+/// What `note_deadline` has recorded for the current wait, or -1.
+int64_t time_to_deadline(void);
+
 /// Behavior V6: call this instead of `note_wait` after a wait for CPython's global interpreter lock.
 void note_contention(void);
 

@@ -1,7 +1,8 @@
 // Replaces the functions that sleep or wait. They report each wait to polling.c, and convert deadlines to the
-// kernel's clocks.
+// kernel's clocks. With agreed timers, a wait has no timeout of its own, and a signal ends it.
 #include <pthread.h>
 #include <semaphore.h>
+#include <string.h>
 #include <sys/time.h>
 
 #include "../common/nanoseconds.h"
@@ -9,6 +10,7 @@
 #include "../process/real_clock.h"
 #include "../process/shared_page.h"
 #include "../process/symbols.h"
+#include "../timers/timers.h"
 #include "clock.h"
 #include "polling.h"
 #include "python_lock.h"
@@ -27,18 +29,36 @@ static int slept(int result, int64_t ns) {
     return result;
 }
 
+/// Sleeps until a timer fires. Returns 0, or -1 with EINTR.
+static int sleep_on(struct timer *timer, struct timespec *left) {
+    int64_t deadline = timer->deadline;
+    LOOK_UP("nanosleep", nanosleep)(&timer->limit, NULL);
+    if (has_expired(timer)) return 0;
+    if (left) *left = to_timespec(deadline > timer_clock() ? deadline - timer_clock() : 0);
+    return with_errno(-EINTR);
+}
+
 WRAP(int, nanosleep, const struct timespec *length, struct timespec *left) {
+    __auto_type original = WAITING(nanosleep);
     int64_t ns = length_of(length);
-    return slept(WAITING(nanosleep)(length, left), ns);
+    struct timer *timer = set_timer(FOR_SLEEP, ns);
+    return slept(timer ? sleep_on(timer, left) : original(length, left), ns);
 }
 
 WRAP(int, thrd_sleep, const struct timespec *length, struct timespec *left) {
     return wrap_nanosleep(length, left) == 0 ? 0 : errno == EINTR ? -1 : -2;
 }
 
-WRAP(int, usleep, unsigned us) { return slept(WAITING(usleep)(us), (int64_t)us * NS_PER_US); }
+WRAP(int, usleep, unsigned us) {
+    struct timespec length = to_timespec((int64_t)us * NS_PER_US);
+    return has_agreed_timers() ? wrap_nanosleep(&length, NULL) : slept(WAITING(usleep)(us), length_of(&length));
+}
 
-WRAP(unsigned, sleep, unsigned seconds) { return slept(WAITING(sleep)(seconds), to_ns(seconds, 0)); }
+WRAP(unsigned, sleep, unsigned seconds) {
+    struct timespec length = {seconds, 0};
+    if (has_agreed_timers()) return wrap_nanosleep(&length, &length) ? length.tv_sec : 0;
+    return slept(WAITING(sleep)(seconds), length_of(&length));
+}
 
 WRAP(int, sched_yield, void) { return slept(WAITING(sched_yield)(), 0); }
 
@@ -86,13 +106,26 @@ WRAP(int, clock_nanosleep, clockid_t clock, int flags, const struct timespec *ti
     __auto_type original = WAITING(clock_nanosleep);
     if (!time || !(flags & TIMER_ABSTIME)) {
         int64_t ns = length_of(time);
-        return slept(original(clock, flags, time, left), ns);
+        struct timer *timer = set_timer(FOR_SLEEP, ns);
+        return slept(!timer ? original(clock, flags, time, left) : sleep_on(timer, left) ? EINTR : 0, ns);
     }
     struct deadline until = on_clock(clock, time);
-    return slept(original(clock, flags, &until.at, left), until.ns);
+    struct timer *timer = set_timer(FOR_SLEEP, time_to_deadline());
+    return slept(!timer ? original(clock, flags, &until.at, left) : sleep_on(timer, NULL) ? EINTR : 0, until.ns);
 }
 
-static int signaled(const void *condition, int error, int64_t ns) {
+/// The deadline that the kernel gets.
+static const struct timespec *limit_of(const struct timer *timer, const struct timespec *at) {
+    return timer ? &timer->limit : at;
+}
+
+/// The timeout of Python's lock makes a running thread give way, so it stays real.
+static struct timer *timer_for(const void *condition) {
+    return is_python_lock(condition) ? NULL : set_timer(FOR_LOCK, time_to_deadline());
+}
+
+static int signaled(const void *condition, struct timer *timer, int error, int64_t ns) {
+    has_expired(timer);
     if (is_python_lock(condition)) note_contention();
     else note_wait(WAIT_CONDITION, ns, error == ETIMEDOUT);
     return error;
@@ -104,16 +137,19 @@ WRAP(int, pthread_cond_timedwait, pthread_cond_t *condition, pthread_mutex_t *mu
     // musl accepts a null deadline, and its own `pthread_cond_wait` passes one.
     if (!deadline) return original(condition, mutex, NULL);
     struct deadline until = on_either_clock(deadline);
-    return signaled(condition, original(condition, mutex, &until.at), until.ns);
+    struct timer *timer = timer_for(condition);
+    return signaled(condition, timer, original(condition, mutex, limit_of(timer, &until.at)), until.ns);
 }
 
 WRAP(int, pthread_cond_clockwait, pthread_cond_t *condition, pthread_mutex_t *mutex, clockid_t clock,
      const struct timespec *deadline) {
     __auto_type original = WAITING(pthread_cond_clockwait);
     struct deadline until = on_clock(clock, deadline);
-    if (original) return signaled(condition, original(condition, mutex, clock, &until.at), until.ns);
-    struct timespec at = on_wall_clock(clock, &until.at);
-    return signaled(condition, ORIGINAL(pthread_cond_timedwait)(condition, mutex, &at), until.ns);
+    struct timespec at = original ? until.at : on_wall_clock(clock, &until.at);
+    struct timer *timer = timer_for(condition);
+    int error = original ? original(condition, mutex, clock, limit_of(timer, &at))
+                         : ORIGINAL(pthread_cond_timedwait)(condition, mutex, limit_of(timer, &at));
+    return signaled(condition, timer, error, until.ns);
 }
 
 WRAP(int, pthread_mutex_timedlock, pthread_mutex_t *mutex, const struct timespec *deadline) {
@@ -123,7 +159,8 @@ WRAP(int, pthread_mutex_timedlock, pthread_mutex_t *mutex, const struct timespec
     return original(mutex, &at);
 }
 
-static int posted(int result, int64_t ns) {
+static int posted(struct timer *timer, int result, int64_t ns) {
+    if (has_expired(timer) && result) errno = ETIMEDOUT;
     note_wait(WAIT_SEMAPHORE, ns, result && errno == ETIMEDOUT);
     return result;
 }
@@ -132,27 +169,33 @@ WRAP(int, sem_timedwait, sem_t *semaphore, const struct timespec *deadline) {
     __auto_type original = WAITING(sem_timedwait);
     if (!deadline) return original(semaphore, NULL);
     struct deadline until = on_either_clock(deadline);
-    return posted(original(semaphore, &until.at), until.ns);
+    struct timer *timer = set_timer(FOR_LOCK, time_to_deadline());
+    return posted(timer, original(semaphore, limit_of(timer, &until.at)), until.ns);
 }
 
 WRAP(int, sem_clockwait, sem_t *semaphore, clockid_t clock, const struct timespec *deadline) {
     __auto_type original = WAITING(sem_clockwait);
     struct deadline until = on_clock(clock, deadline);
-    if (original) return posted(original(semaphore, clock, &until.at), until.ns);
-    struct timespec at = on_wall_clock(clock, &until.at);
-    return posted(ORIGINAL(sem_timedwait)(semaphore, &at), until.ns);
+    struct timespec at = original ? until.at : on_wall_clock(clock, &until.at);
+    struct timer *timer = set_timer(FOR_LOCK, time_to_deadline());
+    int result = original ? original(semaphore, clock, limit_of(timer, &at))
+                          : ORIGINAL(sem_timedwait)(semaphore, limit_of(timer, &at));
+    return posted(timer, result, until.ns);
 }
 
 // ---- Waits for descriptors ----
 
 /// With no descriptors these functions are a way to sleep.
-static int polled(int ready, long descriptors, int64_t ns) {
+static int polled(struct timer *timer, int ready, long descriptors, int64_t ns) {
+    if (has_expired(timer) && ready < 0 && errno == EINTR) ready = 0;
     note_wait(descriptors ? WAIT_EVENTS : WAIT_SLEEP, ns, ready == 0);
     return ready;
 }
 
 WRAP(int, poll, void *files, unsigned long count, int ms) {
-    return polled(WAITING(poll)(files, count, ms), count, (int64_t)ms * NS_PER_MS);
+    int64_t ns = (int64_t)ms * NS_PER_MS;
+    struct timer *timer = set_timer(FOR_EVENTS, ns);
+    return polled(timer, WAITING(poll)(files, count, timer ? -1 : ms), count, ns);
 }
 
 WRAP(int, __poll_chk, void *files, unsigned long count, int ms, size_t size) {
@@ -161,30 +204,52 @@ WRAP(int, __poll_chk, void *files, unsigned long count, int ms, size_t size) {
 }
 
 WRAP(int, ppoll, void *files, unsigned long count, const struct timespec *timeout, const void *mask) {
-    return polled(WAITING(ppoll)(files, count, timeout, mask), count, length_of(timeout));
+    struct timer *timer = set_timer(FOR_EVENTS, length_of(timeout));
+    int ready = WAITING(ppoll)(files, count, timer ? NULL : timeout, MASK_FOR(timer, mask));
+    return polled(timer, ready, count, length_of(timeout));
+}
+
+/// An interrupted `select` leaves its sets as they were.
+static int selected(struct timer *timer, int ready, int count, void *sets[3], int64_t ns) {
+    ready = polled(timer, ready, count, ns);
+    for (int i = 0; timer && !ready && i < 3; i++)
+        if (sets[i]) memset(sets[i], 0, (count + 63) / 64 * 8);
+    return ready;
 }
 
 WRAP(int, select, int count, void *in, void *out, void *errors, struct timeval *timeout) {
     int64_t ns = timeout ? to_ns(timeout->tv_sec, timeout->tv_usec % 1000000 * NS_PER_US) : -1;
-    return polled(WAITING(select)(count, in, out, errors, timeout), count, ns);
+    struct timer *timer = set_timer(FOR_EVENTS, ns);
+    int ready = WAITING(select)(count, in, out, errors, timer ? NULL : timeout);
+    ready = selected(timer, ready, count, (void *[]){in, out, errors}, ns);
+    if (timer && timeout && !ready) *timeout = (struct timeval){0};
+    return ready;
 }
 
 WRAP(int, pselect, int count, void *in, void *out, void *errors, const struct timespec *timeout,
      const void *mask) {
-    return polled(WAITING(pselect)(count, in, out, errors, timeout, mask), count, length_of(timeout));
+    struct timer *timer = set_timer(FOR_EVENTS, length_of(timeout));
+    int ready = WAITING(pselect)(count, in, out, errors, timer ? NULL : timeout, MASK_FOR(timer, mask));
+    return selected(timer, ready, count, (void *[]){in, out, errors}, length_of(timeout));
 }
 
 WRAP(int, epoll_wait, int set, void *events, int most, int ms) {
-    return polled(WAITING(epoll_wait)(set, events, most, ms), 1, (int64_t)ms * NS_PER_MS);
+    int64_t ns = (int64_t)ms * NS_PER_MS;
+    struct timer *timer = set_timer(FOR_LOOP, ns);
+    return polled(timer, WAITING(epoll_wait)(set, events, most, timer ? -1 : ms), 1, ns);
 }
 
 WRAP(int, epoll_pwait, int set, void *events, int most, int ms, const void *mask) {
-    return polled(WAITING(epoll_pwait)(set, events, most, ms, mask), 1, (int64_t)ms * NS_PER_MS);
+    int64_t ns = (int64_t)ms * NS_PER_MS;
+    struct timer *timer = set_timer(FOR_LOOP, ns);
+    return polled(timer, WAITING(epoll_pwait)(set, events, most, timer ? -1 : ms, MASK_FOR(timer, mask)), 1, ns);
 }
 
 WRAP(int, epoll_pwait2, int set, void *events, int most, const struct timespec *timeout,
      const void *mask) {
     __auto_type original = WAITING(epoll_pwait2);
     if (!original) return with_errno(-ENOSYS);
-    return polled(original(set, events, most, timeout, mask), 1, length_of(timeout));
+    struct timer *timer = set_timer(FOR_EVENTS, length_of(timeout));
+    int ready = original(set, events, most, timer ? NULL : timeout, MASK_FOR(timer, mask));
+    return polled(timer, ready, 1, length_of(timeout));
 }

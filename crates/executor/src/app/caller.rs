@@ -15,6 +15,7 @@ use byzantine_base::message::diff::leaf;
 use byzantine_base::message::request::is_safe;
 use byzantine_base::message::response::{AppBody, Received, Responder};
 use byzantine_base::message::rules::HttpRules;
+use byzantine_base::runtime::app_timers::{AppTimers, Step};
 use byzantine_base::runtime::interposer::Interposer;
 use byzantine_base::telemetry::Drifts;
 use byzantine_base::telemetry::detail::Detail;
@@ -22,6 +23,7 @@ use byzantine_behavior::Feature;
 use byzantine_config::{Reader, ReaderPaths};
 use byzantine_consensus::{Answer, Body, Execution, ExecutionItem, Place, Sequence};
 use byzantine_determinism::reader::Reach;
+use byzantine_determinism::timers::Agenda;
 use byzantine_determinism::{Drift, Page};
 use byzantine_proof::RequestBase;
 use byzantine_status::{Cause, RequestPosition};
@@ -45,7 +47,8 @@ use super::probe::Prober;
 use super::response_body::CallProgress;
 use super::reuse::Turn;
 use super::stamp::{Stamp, ordinal, summary};
-use crate::determinism::{Inputs, Occasion};
+use super::timers;
+use crate::determinism::{Inputs, Moment, Occasion};
 
 /// How long an app may take for one call before its state counts as unknown, and so how long one
 /// call can keep all others waiting. It is long because rebuilding an app costs more.
@@ -91,6 +94,8 @@ pub(crate) struct Caller {
     blobs: Arc<BlobStore>,
     observer: Box<dyn Fn(Duration) + Send + Sync>,
     late_timeout: Duration,
+    /// What the next call finds.
+    announced: Option<(Moment, Occasion)>,
     late: Option<LateCall>,
     last_sent: SystemTime,
     /// The last call, if the app dropped its connection and has responded to none since.
@@ -160,7 +165,11 @@ pub(crate) fn interposed(mut received: Received, by: &dyn Interposer) -> Receive
 
 impl Caller {
     pub(crate) fn new(parts: CallerParts) -> Self {
-        let (client, instances) = (Arc::new(parts.client), Arc::new(parts.instances));
+        let provided = parts.app.determinism.as_ref();
+        let provided = provided.filter(|_| parts.inputs.may_have_timers());
+        let timers = provided.map_or_default(|it| AppTimers::of(&it.page));
+        let client = Arc::new(parts.client.with_timers(timers));
+        let instances = Arc::new(parts.instances);
         Self {
             prober: Prober::new(
                 Arc::clone(&client),
@@ -176,6 +185,7 @@ impl Caller {
             blobs: parts.blobs,
             observer: parts.observer,
             late_timeout: parts.late_timeout,
+            announced: None,
             late: None,
             last_sent: SystemTime::now(),
             dropped: None,
@@ -277,6 +287,12 @@ impl Caller {
         &mut self.outcalls
     }
 
+    /// Gives the app upstreams.
+    pub(crate) fn set_outcalls(&mut self, outcalls: Outcalls) {
+        self.client.timers().follow_outcalls(outcalls.counter());
+        self.outcalls = Some(outcalls);
+    }
+
     /// Which writes the files of a `Directory` app contain.
     pub(crate) const fn serving(&mut self) -> &mut ServingRecord {
         &mut self.serving
@@ -355,8 +371,50 @@ impl Caller {
     pub(crate) async fn prepare_stop(&mut self, point: RestartPoint) {
         self.wait_until_idle().await;
         self.mark(Work::Other);
-        self.inputs.stop_at(point);
         self.client.close_all();
+        let (moment, occasion) = (self.inputs.stop_at(point), self.inputs.occasion());
+        // A timer may be about to save the app's state.
+        if self.inputs.agenda().is_agreed() {
+            let app = (&*self.client, &mut self.inputs);
+            timers::fire(app, (&moment, occasion), Step::Finish, self.app.timeout).await;
+        }
+        self.inputs.interrupt(&moment);
+    }
+
+    /// Sets the time and randomness of the next call.
+    pub(crate) fn announce(&mut self, moment: Moment, occasion: Occasion) {
+        self.announced = Some((moment, occasion));
+    }
+
+    /// Fires the timers that are due before a call. Returns what the app has reported of them.
+    pub(crate) async fn fire_timers(&mut self, moment: &Moment, occasion: Occasion) -> Agenda {
+        let agenda = self.inputs.agenda();
+        self.client.note_timers(agenda.is_agreed());
+        if agenda.is_agreed() && agenda.stepped() < moment.millis() {
+            let step = if self.has_watcher() {
+                Step::Finish
+            } else {
+                Step::Due
+            };
+            let app = (&*self.client, &mut self.inputs);
+            Box::pin(timers::fire(
+                app,
+                (moment, occasion),
+                step,
+                self.app.timeout,
+            ))
+            .await;
+        }
+        agenda
+    }
+
+    /// Fires the timers that preceded a call which a replay omits.
+    pub(crate) async fn omit(&mut self, call: OrderedCall<'_>, occasion: Occasion) {
+        if self.inputs.agenda().is_agreed() {
+            self.wait_until_idle().await;
+            let stamp = Stamp::of_call(call.batch, call.item.place, call.ordinal);
+            (self.fire_timers(&stamp.moment(&self.inputs), occasion)).await;
+        }
     }
 
     /// Returns the request of the next call, and sets the app's time and randomness for it.
@@ -368,7 +426,8 @@ impl Caller {
         occasion: Occasion,
     ) -> io::Result<Option<Outgoing>> {
         let request = self.request(execution, item, ordinal)?;
-        Stamp::of_call(execution, item.place, ordinal).begin(&mut self.inputs, occasion);
+        let stamp = Stamp::of_call(execution, item.place, ordinal);
+        self.announce(stamp.moment(&self.inputs), occasion);
         // A reader's calls count as replays only so that its connections are blocked.
         let shown = if self.is_reader {
             Occasion::New
@@ -465,7 +524,7 @@ impl Caller {
         })
     }
 
-    /// Sends a call. One that exceeds `app.timeout` continues as the late call.
+    /// Fires the due timers, and sends a call. One that exceeds `app.timeout` continues as the late call.
     pub(crate) async fn call(
         &mut self,
         mut request: Outgoing,
@@ -476,6 +535,15 @@ impl Caller {
         let is_calling = request.attempt.as_ref().is_some_and(|it| it.is_calling());
         let harmless = self.kind() == StateKind::None || is_safe(request.method().as_str());
         let (harmless, is_rebuilt) = (harmless && !is_calling, self.kind().is_replayed());
+        self.last_sent = SystemTime::now();
+        if harmless {
+            self.serving.begin_read(ordinal);
+        } else {
+            self.serving.begin(ordinal);
+        }
+        let (moment, occasion) = self.announced.take().expect("each call is announced");
+        let agenda = self.fire_timers(&moment, occasion).await;
+        self.inputs.enter(&moment, occasion);
         let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
         let (sent_to, late_timeout) = (instance.clone(), self.late_timeout);
         let call = CallProgress::new(&self.blobs, self.is_reader);
@@ -488,21 +556,16 @@ impl Caller {
                 None => exchange.await,
             }
         };
-        let (mut exchange, started) = (Box::pin(exchange), Instant::now());
+        let mut exchange = Box::pin(exchange);
         let could_reuse = self.client.reuses();
-        self.last_sent = SystemTime::now();
-        if harmless {
-            self.serving.begin_read(ordinal);
-        } else {
-            self.serving.begin(ordinal);
-        }
+        let started = Instant::now();
         let result = progress.within(self.app.timeout, &mut exchange).await;
         if matches!(result, Ok(Ok(_) | Err(CallFailure::Cut(_)))) {
             self.serving.finish(ordinal);
         }
         self.inputs.leave();
         let drift = self.page().and_then(|it| it.drift().ok()?);
-        self.drifts.set(ordinal, drift);
+        self.drifts.set(ordinal, drift.or(Drift::of_timers(agenda)));
         self.has_failed_on_reuse = could_reuse && !self.client.reuses();
         (self.observer)(started.elapsed());
         result.unwrap_or_else(|_| {

@@ -17,6 +17,7 @@ use byzantine_base::message::git_packets::GitRequest;
 use byzantine_base::message::legacy::migrated::MigratedCall;
 use byzantine_base::message::response::{AppBody, AppResponse, Received, Responder};
 use byzantine_base::message::rules::{HttpRules, RulesHistory};
+use byzantine_base::runtime::app_timers::AppTimers;
 use byzantine_base::runtime::tasks::lock;
 use byzantine_behavior::Feature;
 use byzantine_consensus::Sequence;
@@ -103,6 +104,9 @@ pub(crate) struct AppClient {
     /// The start of the app that was found to skip what it did not read of a body, and how much.
     skipping: Mutex<Option<(Instance, u64)>>,
     protocol: Protocol,
+    timers: AppTimers,
+    /// Whether the app had agreed timers before its last call.
+    has_timers: AtomicBool,
 }
 
 /// What the connection of a call has carried before it.
@@ -156,6 +160,8 @@ impl AppClient {
             reuses: AtomicBool::new(true),
             skipping: Mutex::default(),
             protocol: Protocol::default(),
+            timers: AppTimers::default(),
+            has_timers: AtomicBool::new(false),
         }
     }
 
@@ -166,6 +172,24 @@ impl AppClient {
         let client = Self::new(address, host, responder, app_timeout);
         client.follow(history);
         client
+    }
+
+    pub(crate) fn with_timers(self, timers: AppTimers) -> Self {
+        Self { timers, ..self }
+    }
+
+    pub(crate) const fn timers(&self) -> &AppTimers {
+        &self.timers
+    }
+
+    pub(crate) fn note_timers(&self, are_agreed: bool) {
+        self.has_timers.store(are_agreed, Relaxed);
+    }
+
+    /// The timers for the wait of a call. Other apps do not pay for them.
+    fn timers_of_call(&self) -> AppTimers {
+        let timers = self.has_timers.load(Relaxed).then(|| self.timers.clone());
+        timers.unwrap_or_default()
     }
 
     pub(crate) fn protocol(&self) -> Protocol {
@@ -283,7 +307,8 @@ impl AppClient {
         let result = {
             // Pinned here and boxed on its rare paths, so that each call copies little of this future.
             let exchange = pin!(self.exchange(outgoing, callee, &call, &mut earlier));
-            call.progress.within(limit, exchange).await
+            let timers = self.timers_of_call();
+            (call.progress.within(limit, pin!(timers.during(exchange)))).await
         };
         let failure = match result.map_err(|_| CallFailure::TimedOut)? {
             Ok(response) => return Ok(response),
@@ -399,10 +424,16 @@ impl AppClient {
     /// Checks that a connection can be made, and waits until a worker has taken it: a server may
     /// listen before it has loaded the app.
     pub(crate) async fn has_loaded(&self) -> Result<(), CallFailure> {
-        self.closes_within(LOAD_TIMEOUT).await?;
+        self.wait_until_loaded().await?;
         // The end of the process closes the connection too.
         tokio::time::sleep(EXIT_GRACE).await;
         self.listens().await
+    }
+
+    /// Waits until a worker has taken a connection.
+    pub(crate) async fn wait_until_loaded(&self) -> Result<(), CallFailure> {
+        let closed = self.timers.during(self.closes_within(LOAD_TIMEOUT));
+        closed.await.map(drop)
     }
 
     async fn closes_within(&self, limit: Duration) -> Result<bool, CallFailure> {
@@ -417,7 +448,7 @@ impl AppClient {
 
     /// Asks a path without side effects on a connection of its own.
     pub(crate) async fn probe(&self, path: &str) -> Result<(StatusCode, Bytes), CallFailure> {
-        let asked = tokio::time::timeout(PROBE_TIMEOUT, self.ask(path));
+        let asked = tokio::time::timeout(PROBE_TIMEOUT, self.timers.during(self.ask(path)));
         let response = asked.await.map_err(|_| CallFailure::TimedOut)??;
         match response.body {
             AppBody::Whole(body) => Ok((response.status, body)),

@@ -6,6 +6,7 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
+use byzantine_base::runtime::app_timers::AppTimers;
 use byzantine_base::runtime::tasks::lock;
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 use tokio::task::JoinSet;
@@ -28,6 +29,7 @@ impl Closing {
     pub(crate) fn add(
         &self,
         mut stream: impl AsyncRead + Unpin + Send + 'static,
+        timers: AppTimers,
         stray: impl FnOnce() + Send + 'static,
     ) {
         let limit = self.limit;
@@ -39,6 +41,7 @@ impl Closing {
                     let _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
                 }
             };
+            let drained = timers.during(drained);
             if tokio::time::timeout(limit, drained).await.is_err() {
                 tracing::warn!(
                     "the app did not close a connection within `app.timeout` of its response, so \
@@ -74,7 +77,7 @@ mod tests {
     #[tokio::test]
     async fn the_wait_discards_stray_bytes_and_ends_when_the_app_closes() {
         let (closing, (ours, mut theirs)) = (Closing::new(Duration::from_hours(1)), duplex(8));
-        closing.add(ours, || {});
+        closing.add(ours, AppTimers::default(), || {});
         theirs.write_all(&[0; 100]).await.unwrap();
         let mut wait = pin!(closing.wait());
         let polled = wait.as_mut().poll(&mut Context::from_waker(Waker::noop()));
@@ -86,7 +89,7 @@ mod tests {
     #[tokio::test]
     async fn a_connection_that_the_app_keeps_open_is_closed_at_the_limit() {
         let (closing, (ours, mut theirs)) = (Closing::new(Duration::from_millis(1)), duplex(8));
-        closing.add(ours, || {});
+        closing.add(ours, AppTimers::default(), || {});
         closing.wait().await;
         assert!(theirs.write_all(&[0]).await.is_err());
     }

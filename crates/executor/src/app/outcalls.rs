@@ -107,6 +107,11 @@ impl Outcalls {
         }
     }
 
+    /// See [`Ports::counter`].
+    pub(crate) fn counter(&self) -> impl Fn() -> Option<u64> + use<> {
+        self.ports.counter()
+    }
+
     pub(crate) fn set_log(&mut self, log: OutcallLog) {
         self.log = log;
     }

@@ -85,7 +85,7 @@ impl Prepared {
         } else {
             app.client().wait_until_closed().await;
         }
-        app.inputs().enter(&call.moment, occasion);
+        app.announce(call.moment, occasion);
         app.mark(Work::Call(call.place, occasion));
         let result = app.call(call.request, instance, call.ordinal).await;
         let base = call.base;

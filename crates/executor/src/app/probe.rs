@@ -122,7 +122,7 @@ impl Prober {
                 (Err(detail), _) => detail,
             };
             health.unhealthy(detail);
-            tokio::time::sleep(backoff.fail()).await;
+            self.client.timers().pause(backoff.fail()).await;
         }
     }
 
@@ -146,7 +146,8 @@ impl Prober {
                 Err(_) => {}
             }
             // Probing adds at most a twentieth to the start.
-            tokio::time::sleep((began.elapsed() / 20).clamp(START_PAUSE, LONGEST_PAUSE)).await;
+            let pause = (began.elapsed() / 20).clamp(START_PAUSE, LONGEST_PAUSE);
+            self.client.timers().pause(pause).await;
         }
         false
     }

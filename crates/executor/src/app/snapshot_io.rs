@@ -54,7 +54,7 @@ impl AppClient {
             }
             Ok(())
         };
-        let timed = tokio::time::timeout(BULK_TIME, exchange).await;
+        let timed = tokio::time::timeout(BULK_TIME, self.timers().during(exchange)).await;
         timed.unwrap_or(Err(CallFailure::TimedOut.into()))
     }
 
@@ -79,7 +79,7 @@ impl AppClient {
             }
             Ok(state)
         };
-        let timed = tokio::time::timeout(BULK_TIME, exchange).await;
+        let timed = tokio::time::timeout(BULK_TIME, self.timers().during(exchange)).await;
         timed.unwrap_or(Err(CallFailure::TimedOut.into()))
     }
 

@@ -12,7 +12,7 @@ use byzantine_consensus::{
 use byzantine_proof::{CLIENT_HEADER, Digest, SCHEDULE_HEADER};
 use http::{HeaderName, HeaderValue, header};
 
-use crate::determinism::{Inputs, Moment, Occasion};
+use crate::determinism::{Inputs, Moment};
 
 const TIME: HeaderName = HeaderName::from_static("byzantine-time");
 const KEY: HeaderName = HeaderName::from_static(KEY_HEADER);
@@ -72,12 +72,7 @@ impl Stamp {
         }
     }
 
-    /// Lets an unmodified app see them from its next request on.
-    pub(crate) fn begin(&self, inputs: &mut Inputs, occasion: Occasion) {
-        inputs.enter(&self.moment(inputs), occasion);
-    }
-
-    /// The first step of `begin`, for a caller that needs the two steps apart.
+    /// What an unmodified app sees of them.
     pub(crate) fn moment(&self, inputs: &Inputs) -> Moment {
         inputs.moment(self.time, &self.public_seed)
     }

@@ -31,28 +31,28 @@ impl Rerun {
     }
 
     /// As [`Rerun::stop_before`], for a point that the app passed while it was idle before a pause.
-    pub fn stop_before_pause(&mut self, pause: &Pause) -> Option<RestartPoint> {
+    pub async fn stop_before_pause(&mut self, pause: &Pause) -> Option<RestartPoint> {
         let (_, points) = self.directory.as_mut()?;
         let point = points.before_pause(pause)?;
-        self.app.inputs().stop_at(point);
+        self.app.prepare_stop(point).await;
         Some(point)
     }
 
     /// Sets the time and randomness for a `Directory` app's shutdown at a pause, and returns the
     /// pause as a restart point.
-    pub fn stop_at(&mut self, pause: &Pause) -> RestartPoint {
+    pub async fn stop_at(&mut self, pause: &Pause) -> RestartPoint {
         let point = self.point_of(pause);
         let is_idle = self.directory.as_ref().is_some_and(|it| !it.1.is_exact());
         let is_repeated = is_idle && point.ordinal == self.started_after;
         let ordinal = stop_ordinal(point.ordinal, is_repeated);
-        self.app.inputs().stop_at(RestartPoint { ordinal, ..point });
+        (self.app.prepare_stop(RestartPoint { ordinal, ..point })).await;
         point
     }
 
     /// Like `stop_at`, for the run in which a new version has migrated the old one's files.
-    pub fn end_migration(&mut self, pause: &Pause) -> RestartPoint {
+    pub async fn end_migration(&mut self, pause: &Pause) -> RestartPoint {
         let point = self.point_of(pause);
-        self.app.inputs().stop_at(point);
+        self.app.prepare_stop(point).await;
         point
     }
 

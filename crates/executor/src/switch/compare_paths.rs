@@ -66,9 +66,11 @@ async fn read(
     let outgoing = outgoing.ok_or("is no valid request")?;
     app.wait_until_idle().await;
     app.mark_other_work().await;
-    stamp.begin(app.inputs(), Occasion::Replay);
+    let moment = stamp.moment(app.inputs());
+    app.inputs().enter(&moment, Occasion::Replay);
     let callee = Callee::new(app.instances(), instance);
     let exchange = app.client().read(outgoing, callee, MAX_RESPONSE_BYTES);
+    let exchange = app.client().timers().during(exchange);
     let response = tokio::time::timeout(app.timeout(), exchange).await;
     let response = response.ok().flatten().ok_or("got no complete response")?;
     match &response.body {

@@ -262,11 +262,11 @@ impl<'a> Replays<'a> {
             Stop::undecided(Cause::AppFailed, why, "check the commands of both versions")
         };
         let old = running.as_mut().expect("the old version has been started");
-        if let Some(point) = old.rerun.stop_before_pause(pause) {
+        if let Some(point) = old.rerun.stop_before_pause(pause).await {
             old.restart(point).await?;
         }
         if old.directory.is_some() {
-            old.rerun.stop_at(pause);
+            old.rerun.stop_at(pause).await;
             old.app.terminate().await;
         }
         let place = self.apps.handover_directory()?;
@@ -282,7 +282,7 @@ impl<'a> Replays<'a> {
         }
         new.rerun.import(&given).map_err(failed)?;
         new.start().await?;
-        let point = new.rerun.end_migration(pause);
+        let point = new.rerun.end_migration(pause).await;
         Ok(new.restart(point).await?)
     }
 
@@ -354,7 +354,7 @@ impl<'a> Replays<'a> {
         {
             return Err(adopted(ordinal(item), files).into());
         }
-        if let Some(point) = running.rerun.stop_before(batch, item) {
+        if let Some(point) = running.rerun.stop_before(batch, item).await {
             running.restart(point).await?;
         }
         let call = ordinal(item);

@@ -119,8 +119,8 @@ async fn trial(settings: &Settings, server: Server, copy: &ProjectCopy) -> Resul
         }
         let mut connection = Connection::open(instance.port()).await?;
         for exchange in requests(settings) {
-            if let Some(request) = instance.prepare(&exchange).map_err(explain)? {
-                let sent = connection.send(request).await;
+            if let Some(request) = instance.prepare(&exchange).await.map_err(explain)? {
+                let sent = instance.timers().during(connection.send(request)).await;
                 sent.map_err(|what| format!("{exchange} {what}"))?;
             }
         }

@@ -5,12 +5,14 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
+use byzantine_base::runtime::app_timers::AppTimers;
 use byzantine_cli_base::files::paths::ReplicaDirectory;
 use byzantine_cli_base::files::write_error;
 use byzantine_cli_base::output::instant::milliseconds;
 use byzantine_consensus::Sequence;
 use byzantine_consensus::{UnixMicros, UnixMillis};
 use byzantine_determinism::reader::ReaderRecord;
+use byzantine_determinism::timers::Agenda;
 use byzantine_executor::{Idleness, SoloApp};
 use byzantine_host::app::control::Control;
 use byzantine_host::app::instance::{Instance as Process, free_port};
@@ -318,7 +320,7 @@ impl<'a> Instance<'a> {
 
     /// Builds the next request in the order for a caller that has its own connection, and gives the
     /// app that request's time and randomness. Returns `None` if the request is omitted.
-    pub(crate) fn prepare(
+    pub(crate) async fn prepare(
         &mut self,
         exchange: &Exchange,
     ) -> Result<Option<http::Request<Bytes>>, CliError> {
@@ -328,7 +330,7 @@ impl<'a> Instance<'a> {
             return Ok(None);
         }
         let seed = sidecar::seed(ordinal, self.salt);
-        self.solo.pass_time(time, seed);
+        self.solo.pass_time(time, seed).await;
         let (scheme, host) = (&settings.scheme, &settings.host);
         let mut request = exchange.customized(ordinal, scheme, host, &settings.fields)?;
         let own = std::mem::take(request.headers_mut());
@@ -364,6 +366,14 @@ impl<'a> Instance<'a> {
         self.skipped += milliseconds(time);
     }
 
+    /// Like `skip`, and fires the agreed timers that are due then.
+    pub(crate) async fn step(&mut self, time: Duration) {
+        self.skip(time);
+        self.solo.settle().await;
+        let time = self.settings.time(self.ordinal) + self.skipped;
+        self.solo.pass_time(time, sidecar::seed(time, 0)).await;
+    }
+
     /// Waits for the idle period, and returns the files that the app has written meanwhile.
     ///
     /// The agreed clock runs on, as it does in a service with other clients. A scheduler that reads
@@ -376,10 +386,21 @@ impl<'a> Instance<'a> {
             && passed < self.settings.idle
         {
             let time = last + milliseconds(passed);
-            self.solo.pass_time(time, sidecar::seed(time, 0));
+            self.solo.pass_time(time, sidecar::seed(time, 0)).await;
             sleep(TICK).await;
         }
         listing(self.copy).changed_since(&files)
+    }
+
+    /// What the app reports of its timers.
+    pub(crate) fn agenda(&self) -> Agenda {
+        let read = self.solo.page().and_then(|it| it.agenda().ok());
+        read.unwrap_or_default()
+    }
+
+    /// For a caller that has its own connection.
+    pub(crate) fn timers(&self) -> AppTimers {
+        self.solo.timers()
     }
 
     pub(crate) fn port(&self) -> u16 {
@@ -497,7 +518,7 @@ impl<'a> Instance<'a> {
             if Instant::now() >= deadline {
                 return false;
             }
-            sleep(PROBE_INTERVAL).await;
+            self.solo.timers().pause(PROBE_INTERVAL).await;
         }
         true
     }

@@ -113,7 +113,7 @@ impl AppClient {
         after: Option<Turn>,
     ) {
         let watched = after.map(|it| (it, self.reuse.clone()));
-        self.closing.add(stream, move || {
+        self.closing.add(stream, self.timers_of_call(), move || {
             watched.inspect(|(after, reuse)| reuse.note_stray_bytes(*after));
         });
     }

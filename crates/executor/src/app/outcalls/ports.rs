@@ -5,6 +5,7 @@ use std::io;
 use std::net::{Ipv4Addr, Shutdown, SocketAddr};
 use std::os::fd::AsFd as _;
 use std::pin::pin;
+use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -21,6 +22,7 @@ use http_body_util::{BodyExt as _, Empty, LengthLimitError, Limited};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use socket2::SockRef;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::{TcpListener, TcpStream};
@@ -50,7 +52,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// They listen from before the app's start until they are dropped.
 pub struct Ports {
     shared: Arc<Shared>,
-    listeners: Vec<std::net::TcpListener>,
+    listeners: Arc<[std::net::TcpListener]>,
     _worker: Worker,
 }
 
@@ -59,6 +61,9 @@ struct Shared {
     desk: Mutex<Option<mpsc::Sender<Asked>>>,
     refusals: Mutex<Refusals>,
     room: Arc<Semaphore>,
+    /// The connections that were accepted, and those of them that wait for nothing more.
+    begun: AtomicU64,
+    ended: AtomicU64,
 }
 
 enum Refusals {
@@ -98,6 +103,8 @@ impl Ports {
             desk: Mutex::default(),
             refusals: Mutex::new(Refusals::Held(Vec::new())),
             room: Arc::new(Semaphore::new(CONNECTIONS)),
+            begun: AtomicU64::new(0),
+            ended: AtomicU64::new(0),
         });
         let (mut listeners, mut tasks) = (Vec::new(), Vec::new());
         let first = upstreams.iter().map(|it| (it, Ipv4Addr::LOCALHOST));
@@ -118,9 +125,22 @@ impl Ports {
         let all = async { drop(tasks.into_iter().collect::<JoinSet<_>>().join_all().await) };
         Ok(Some(Self {
             shared,
-            listeners,
+            listeners: listeners.into(),
             _worker: Worker::spawn("outcalls", all)?,
         }))
+    }
+
+    /// Returns a function that counts the app's outcalls, and gives `None` while one lacks its response.
+    pub(crate) fn counter(&self) -> impl Fn() -> Option<u64> + use<> {
+        let (shared, listeners) = (Arc::clone(&self.shared), Arc::downgrade(&self.listeners));
+        move || {
+            let listeners = listeners.upgrade().unwrap_or_default();
+            let watched = |it| PollFd::new(std::net::TcpListener::as_fd(it), PollFlags::POLLIN);
+            let mut watched: Vec<_> = listeners.iter().map(watched).collect();
+            let is_knocking = poll(&mut watched, PollTimeout::ZERO).is_ok_and(|ready| ready > 0);
+            let (ended, begun) = (shared.ended.load(SeqCst), shared.begun.load(SeqCst));
+            (!is_knocking && ended == begun).then_some(begun)
+        }
     }
 
     pub(crate) fn open_desk(&self) -> Desk {
@@ -150,7 +170,7 @@ impl Ports {
 /// The worker ends in the background, and the ports must be free at once.
 impl Drop for Ports {
     fn drop(&mut self) {
-        for listener in &self.listeners {
+        for listener in &*self.listeners {
             let _ = SockRef::from(listener).shutdown(Shutdown::Both);
         }
     }
@@ -200,24 +220,28 @@ impl Shared {
             return tracing::error!(upstream.name, "cannot take outcalls; restart this replica");
         };
         loop {
-            let Ok((stream, _)) = listener.accept().await else {
+            let Ok((mut stream, _)) = listener.accept().await else {
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             };
+            self.begun.fetch_add(1, SeqCst);
             let place = Arc::clone(&self.room).acquire_owned().await;
             let (shared, upstream) = (Arc::clone(&self), upstream.clone());
             tokio::spawn(async move {
-                // The app sees the connection fail.
-                let _ = shared.converse(stream, &upstream).await;
+                // After an error the app sees the connection fail.
+                let _ = shared.converse(&mut stream, &upstream).await;
+                let _ = stream.shutdown().await;
+                shared.ended.fetch_add(1, SeqCst);
+                let _ = timeout(LINGER, tokio::io::copy(&mut stream, &mut tokio::io::sink())).await;
                 drop(place);
             });
         }
     }
 
-    async fn converse(&self, mut stream: TcpStream, upstream: &Upstream) -> io::Result<()> {
+    async fn converse(&self, stream: &mut TcpStream, upstream: &Upstream) -> io::Result<()> {
         stream.set_nodelay(true)?;
         let mut start = RESPONSE_START;
-        let (head, body) = match timeout(TRANSFER_TIMEOUT, read(&mut stream)).await? {
+        let (head, body) = match timeout(TRANSFER_TIMEOUT, read(stream)).await? {
             Ok(request) => request,
             Err(Unread::Incomplete) => return Ok(()),
             Err(Unread::Invalid) => {
@@ -227,18 +251,13 @@ impl Shared {
         };
         let response = if let Some(body) = body {
             let request = Arc::new(OutcallRequest::new(&upstream.name, &head, body));
-            self.ask(request, upstream, &mut stream, &mut start).await?
+            self.ask(request, upstream, stream, &mut start).await?
         } else {
             self.refuse(upstream, OutcallOutcome::Refused, None);
             OutcallResponse::too_large()
         };
         let message = [start, &response.rest(head.method.as_str())].concat();
-        timeout(TRANSFER_TIMEOUT, stream.write_all(&message)).await??;
-        stream.shutdown().await?;
-        let mut sink = tokio::io::sink();
-        timeout(LINGER, tokio::io::copy(&mut stream, &mut sink))
-            .await?
-            .map(drop)
+        timeout(TRANSFER_TIMEOUT, stream.write_all(&message)).await?
     }
 
     /// Waits for the response, and meanwhile sends the bytes of `start` one by one.

@@ -1,0 +1,171 @@
+//! Moves the time of an app with agreed timers. It stands still unless somebody here moves it.
+//!
+//! `library/timers/watcher.c` in `byzantine-determinism` obeys the commands.
+
+use std::convert::Infallible;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
+
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::UnixStream;
+use tokio::time::{Instant, sleep};
+
+use super::tasks::lock;
+use super::unix_socket;
+
+/// Most waits for the app end sooner than this, and so cost no command.
+const FIRST_PAUSE: Duration = Duration::from_millis(5);
+
+/// The pause after the app's socket could not be reached.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
+
+/// The pause between looks at an outcall that is in progress.
+const OUTCALL_PAUSE: Duration = Duration::from_millis(1);
+
+/// How long a step waits for the refusals of its timers' outcalls.
+const OUTCALL_LIMIT: Duration = Duration::from_secs(1);
+
+const PASS: u8 = b'P';
+const PASS_IF_DOWN: u8 = b'D';
+
+/// The reply to a step in which no timer has fired, and to one that has reached its time limit.
+const NOTHING_FIRED: u8 = 0;
+const OVERRAN: u8 = 2;
+
+/// How many outcalls the app has begun, or `None` while it waits for one.
+type OutcallCount = Box<dyn Fn() -> Option<u64> + Send + Sync>;
+
+/// Which timers a step fires.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Step {
+    /// Those that are due.
+    Due = b'S',
+    /// Also those with which the app defers work by a few milliseconds.
+    Finish = b'F',
+}
+
+/// The timers of one app. The default stands for an app without any, and does nothing.
+#[derive(Clone, Default)]
+pub struct AppTimers(Option<Arc<Shared>>);
+
+struct Shared {
+    socket: PathBuf,
+    /// The connection of the last command, if that has its reply.
+    connection: Mutex<Option<UnixStream>>,
+    /// Held by the one wait that lets time pass for all.
+    turn: tokio::sync::Mutex<()>,
+    outcalls: OnceLock<OutcallCount>,
+}
+
+impl AppTimers {
+    /// Those of the app that uses `page`, which may turn out to have none.
+    pub fn of(page: &Path) -> Self {
+        Self(Some(Arc::new(Shared {
+            socket: byzantine_determinism::timers::socket(page),
+            connection: Mutex::default(),
+            turn: tokio::sync::Mutex::default(),
+            outcalls: OnceLock::new(),
+        })))
+    }
+
+    /// Stops the app's time while it waits for an outcall, which takes another time on each replica.
+    pub fn follow_outcalls(&self, count: impl Fn() -> Option<u64> + Send + Sync + 'static) {
+        if let Some(shared) = &self.0 {
+            let is_first = shared.outcalls.set(Box::new(count)).is_ok();
+            assert!(is_first, "an app has one set of ports for outcalls");
+        }
+    }
+
+    /// Puts the moment that was announced last in force, and fires timers. Returns whether their
+    /// work has ended within `app.timeout`.
+    ///
+    /// # Errors
+    /// The process that fires them has ended, usually with the app.
+    pub async fn step(&self, step: Step) -> io::Result<bool> {
+        let Some(shared) = &self.0 else {
+            return Ok(true);
+        };
+        let mut count = shared.outcall_count();
+        let mut reply = shared.command(step as u8).await?;
+        let (has_fired, limit) = (reply != NOTHING_FIRED, Instant::now() + OUTCALL_LIMIT);
+        // A timer's outcall must get its refusal before it could be taken for one of the next call.
+        while has_fired && reply != OVERRAN && Instant::now() < limit {
+            match shared.outcall_count() {
+                None => sleep(OUTCALL_PAUSE).await,
+                same if same == count => break,
+                new => (count, reply) = (new, shared.command(step as u8).await?),
+            }
+        }
+        Ok(reply != OVERRAN)
+    }
+
+    /// Lets time pass for the app until `work`, which waits for it, has ended.
+    pub async fn during<T>(&self, work: impl Future<Output = T>) -> T {
+        self.passing(PASS, work).await
+    }
+
+    /// Waits between two health checks of an app that is down, and may need its timers to get up.
+    pub async fn pause(&self, length: Duration) {
+        self.passing(PASS_IF_DOWN, sleep(length)).await;
+    }
+
+    async fn passing<T>(&self, command: u8, work: impl Future<Output = T>) -> T {
+        let Some(shared) = &self.0 else {
+            return work.await;
+        };
+        let pass = async {
+            sleep(FIRST_PAUSE).await;
+            Box::pin(shared.pass(command)).await
+        };
+        // No command may follow a response that has arrived.
+        tokio::select! {
+            biased;
+            result = work => result,
+            never = pass => match never {},
+        }
+    }
+}
+
+impl Shared {
+    fn outcall_count(&self) -> Option<u64> {
+        self.outcalls.get().map_or(Some(0), |count| count())
+    }
+
+    async fn pass(&self, command: u8) -> Infallible {
+        let _turn = self.turn.lock().await;
+        loop {
+            if self.outcall_count().is_none() {
+                sleep(FIRST_PAUSE).await;
+                continue;
+            }
+            let millis = self.command(command).await;
+            sleep(millis.map_or(RETRY_PAUSE, |it| Duration::from_millis(it.max(1).into()))).await;
+        }
+    }
+
+    async fn command(&self, command: u8) -> io::Result<u8> {
+        let kept = lock(&self.connection).take();
+        // It may lead to an app that has since been restarted.
+        if let Some(kept) = kept
+            && let Ok(reply) = self.exchange(kept, command).await
+        {
+            return Ok(reply);
+        }
+        let new = unix_socket::connect(&self.socket).await?;
+        self.exchange(new, command).await
+    }
+
+    async fn exchange(&self, mut connection: UnixStream, command: u8) -> io::Result<u8> {
+        connection.write_u8(command).await?;
+        // A buffer that is not filled tells Tokio that nothing more is there to read.
+        let mut reply = [0; 2];
+        if connection.read(&mut reply).await? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        *lock(&self.connection) = Some(connection);
+        Ok(reply[0])
+    }
+}

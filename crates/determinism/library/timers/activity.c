@@ -1,0 +1,214 @@
+// Reads the states of the app's threads from /proc.
+//
+// Only the kernel knows that a thread has been woken and has not run yet. This runs before each call, so the
+// files of each thread stay open.
+#include "activity.h"
+
+#include <fcntl.h>
+
+#include "../common/nanoseconds.h"
+#include "../common/system.h"
+#include "../common/watchers.h"
+#include "../process/real_clock.h"
+#include "thread_names.h"
+
+/// Further threads are read more slowly, and get no excuse. Further processes are not seen.
+enum { KNOWN_THREADS = 400, PROCESSES = 1024 };
+
+/// The processor time that makes work background work, in the kernel's ticks of 10 ms. Time on a clock would
+/// depend on the machine's load.
+enum { BACKGROUND_TICKS = 10 };
+
+/// While a thread that does not count is running, so many looks in a row must find the others asleep.
+enum { QUIET_LOOKS = 4 };
+
+static struct known {
+    long id, stat, children; // the last two are descriptors
+    uint64_t look, wait;     // the last look that met it, and the last wait in which it ran
+    uint64_t ticks;          // its processor time when that wait first found it running
+    int is_background;
+    enum excuse excuse;
+} known[KNOWN_THREADS];
+
+/// The processes of the last look, in the order in which it met them.
+static int32_t processes[PROCESSES];
+static int known_count, process_count, excused;
+static uint64_t looks, waits;
+
+// ---- Threads ----
+
+static long open_of(long directory, const char *id, const char *name) {
+    char path[DIGITS + 16];
+    append(append(path, id), name);
+    return SYSTEM(openat, directory, path, O_RDONLY);
+}
+
+static void close_files(struct known *thread) {
+    SYSTEM(close, thread->stat);
+    SYSTEM(close, thread->children);
+}
+
+static long read_text(long file, char *text, size_t size) {
+    long length = SYSTEM(pread64, file, text, size - 1, 0);
+    text[length > 0 ? length : 0] = 0;
+    return length;
+}
+
+/// The fields of `stat` after the name, which may contain any character. The first is the state.
+static const char *after_name(const char *stat) {
+    const char *end = strrchr(stat, ')');
+    return end && end[1] ? end + 2 : "X";
+}
+
+static uint64_t ticks_of(const char *fields) {
+    enum { USER_TIME = 11 };
+    for (int skipped = 0; *fields && skipped < USER_TIME; fields++) skipped += *fields == ' ';
+    uint64_t user = take_number(&fields);
+    fields += *fields != 0;
+    return user + take_number(&fields);
+}
+
+static struct known *find(long id) {
+    // Each look meets the threads in the same order.
+    static int next;
+    for (int tried = 0; tried < known_count; tried++, next++)
+        if (known[next %= known_count].id == id) return &known[next++];
+    return NULL;
+}
+
+static void add_process(int32_t id) {
+    for (int i = 0; i < process_count; i++)
+        if (processes[i] == id) return;
+    if (id > 0 && process_count < PROCESSES) processes[process_count++] = id;
+}
+
+/// `given` is the excuse that a running thread gets at once.
+static int is_busy(struct known *thread, const char *fields, enum excuse accepted, enum excuse given) {
+    // A thread that waits for a disk, or that a signal has stopped, will go on.
+    if (!strchr("RDTt", *fields)) return 0;
+    if (thread->wait != waits) thread->wait = waits, thread->ticks = ticks_of(fields);
+    if (accepted == BACKGROUND_WORK && ticks_of(fields) - thread->ticks >= BACKGROUND_TICKS) given = BACKGROUND_WORK;
+    if (given > thread->excuse) thread->excuse = given;
+    excused |= thread->excuse >= accepted;
+    return thread->excuse < accepted;
+}
+
+static int is_thread_busy(long directory, const char *name, enum excuse accepted, enum excuse given) {
+    static char text[4096];
+    const char *digits = name;
+    long id = take_number(&digits);
+    struct known spare, *thread = find(id);
+    if (thread) thread->look = looks;
+    if (thread && thread->is_background) return 0;
+    // A read fails if the ID now belongs to another thread.
+    if (!thread || read_text(thread->stat, text, sizeof text) <= 0) {
+        if (thread) close_files(thread);
+        else thread = known_count < KNOWN_THREADS ? &known[known_count++] : &spare;
+        *thread = (struct known){id, open_of(directory, name, "/stat"), open_of(directory, name, "/children"),
+                                 .look = looks};
+        read_text(thread->stat, text, sizeof text);
+    }
+    const char *own_name = strchr(text, '(');
+    thread->is_background = own_name && role_of_thread(own_name + 1) == BACKGROUND_THREAD;
+    int busy = !thread->is_background && is_busy(thread, after_name(text), accepted, given);
+    if (!busy && read_text(thread->children, text, sizeof text) > 0)
+        for (const char *next = text; *next; next += *next != 0) add_process(take_number(&next));
+    if (thread == &spare) close_files(thread);
+    return busy;
+}
+
+static void forget_ended_threads(void) {
+    int kept = 0;
+    for (int i = 0; i < known_count; i++)
+        if (known[i].look == looks) known[kept++] = known[i];
+        else close_files(&known[i]);
+    known_count = kept;
+}
+
+// ---- Processes ----
+
+static long open_in_proc(int32_t process, const char *name) {
+    char path[DIGITS + 16];
+    append(append_number(append(path, "/proc/"), process), name);
+    return SYSTEM(openat, AT_FDCWD, path, O_RDONLY);
+}
+
+static int is_process_busy(int32_t id, enum excuse accepted, enum excuse given) {
+    enum { RECORD_LENGTH = 16, NAME = 19 }; // offsets in struct linux_dirent64
+    static _Alignas(8) char entries[4096];
+    long directory = open_in_proc(id, "/task"), length;
+    int busy = 0;
+    while (directory >= 0 && !busy && (length = SYSTEM(getdents64, directory, entries, sizeof entries)) > 0)
+        for (char *at = entries; !busy && at < entries + length; at += *(uint16_t *)(at + RECORD_LENGTH))
+            busy = at[NAME] != '.' && is_thread_busy(directory, at + NAME, accepted, given);
+    SYSTEM(close, directory);
+    return busy;
+}
+
+/// Looks at the first process, the members and their descendants, until a thread is busy.
+static int is_app_busy(struct agenda *agenda, enum excuse accepted, enum excuse given) {
+    static int32_t own;
+    if (!own) own = SYSTEM(getpid);
+    looks++, process_count = excused = 0;
+    add_process(agenda->first);
+    for (int i = 0; i < MEMBERS; i++)
+        if (agenda->members[i].process) add_process(agenda->members[i].process);
+    for (int i = 0; i < process_count; i++)
+        if (processes[i] == own) processes[i--] = processes[--process_count];
+        else if (is_process_busy(processes[i], accepted, given)) return 1;
+    forget_ended_threads();
+    return 0;
+}
+
+/// Changes whenever a thread of the last look's processes has run and gone to sleep.
+static uint64_t processor_mark(void) {
+    enum { SCHEDULER_CLOCK = 2 };
+    uint64_t mark = 0;
+    for (int i = 0; i < process_count; i++) {
+        struct timespec used = {0};
+        SYSTEM(clock_gettime, (clockid_t)(~(uint32_t)processes[i] << 3 | SCHEDULER_CLOCK), &used);
+        mark = mark * 31 + processes[i] + used.tv_sec * NS_PER_S + used.tv_nsec;
+    }
+    return mark;
+}
+
+/// A look takes time, in which one thread can wake another that it has passed. The mark shows that.
+int is_idle(struct agenda *agenda, enum excuse accepted) {
+    uint64_t mark = processor_mark();
+    for (int quiet = 1;; quiet++) {
+        if (is_app_busy(agenda, accepted, NO_EXCUSE) || real_ns(CLOCK_MONOTONIC) < agenda->pause_ends) return 0;
+        uint64_t before = mark;
+        mark = processor_mark();
+        if (mark == before && !excused) break;
+        if (quiet == QUIET_LOOKS) return 1;
+    }
+    for (int i = 0; i < known_count; i++) known[i].excuse = NO_EXCUSE;
+    return 1;
+}
+
+void begin_wait(void) { waits++; }
+
+void excuse_running(struct agenda *agenda) { is_app_busy(agenda, ENDLESS_WORK, ENDLESS_WORK); }
+
+int has_excused(void) { return excused; }
+
+/// The first thread of a process is a zombie while the others still run.
+static int is_alive(int32_t process) {
+    enum { THREAD_COUNT = 17 };
+    char text[1024];
+    long file = open_in_proc(process, "/stat");
+    read_text(file, text, sizeof text);
+    SYSTEM(close, file);
+    const char *fields = after_name(text);
+    if (*fields != 'Z') return *fields != 'X';
+    for (int skipped = 0; *fields && skipped < THREAD_COUNT; fields++) skipped += *fields == ' ';
+    return take_number(&fields) > 1;
+}
+
+int has_members(struct agenda *agenda) {
+    int any = 0;
+    for (struct member *member = agenda->members; member < agenda->members + MEMBERS; member++)
+        if (member->process && is_alive(member->process)) any = 1;
+        else if (member->process) member->process = member->is_stopping = 0;
+    return any;
+}

@@ -1,0 +1,8 @@
+// Starts and wakes the process that fires the app's timers.
+#pragma once
+#include "../common/page.h"
+
+/// Starts the watcher for the page at `path`, unless one runs. Returns false if it cannot be started.
+int ensure_watcher(struct page *page, const char *path);
+
+void wake_watcher(struct agenda *agenda);

@@ -1,0 +1,66 @@
+//! Agreed timers. `library/common/agenda.h` has the app's side.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+
+use crate::page::AGENDA;
+
+/// What is wrong with an app whose timer has overrun, as a clause in lower case.
+pub const OVERRUN: &str = "a timer of the app has started work that did not end within \
+    `app.timeout`. That work now runs beside requests, so replicas can differ";
+
+/// What to do then, as a clause in lower case.
+pub const IF_OVERRUN: &str = "let each run of a timer end sooner, or raise the timeout";
+
+/// The size of `struct agenda`.
+pub(crate) const AGENDA_BYTES: u64 = 526_416;
+
+/// The Unix socket of the process that fires the timers of the app that uses `page`.
+pub fn socket(page: &Path) -> PathBuf {
+    page.with_added_extension("timers")
+}
+
+/// What an app reports of its timers. It can write anything there.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Agenda([u8; 16]);
+
+impl Agenda {
+    /// That of the page at `path`. One that cannot be read reports nothing.
+    pub fn at(path: &Path) -> Self {
+        let read = crate::outbound::open(path, false).and_then(|file| Self::read(&file));
+        read.unwrap_or_default()
+    }
+
+    pub(crate) fn read(page: &File) -> io::Result<Self> {
+        let mut bytes = [0; 16];
+        page.read_exact_at(&mut bytes, AGENDA)?;
+        Ok(Self(bytes))
+    }
+
+    /// Whether the app has agreed timers.
+    pub fn is_agreed(self) -> bool {
+        self.0[..4] != [0; 4]
+    }
+
+    /// Whether the work of a timer has outlasted `app.timeout` since the app's start.
+    pub const fn has_overrun(self) -> bool {
+        self.0[4] != 0
+    }
+
+    /// Whether a timer that is not agreed has fired between calls.
+    pub const fn has_real_timers(self) -> bool {
+        self.0[5] != 0
+    }
+
+    /// Whether the last step has ended while a thread was still running.
+    pub const fn is_crowded(self) -> bool {
+        self.0[6] != 0
+    }
+
+    /// The agreed time in milliseconds up to which timers have fired. It is 0 until the first step.
+    pub fn stepped(self) -> u64 {
+        u64::from_ne_bytes(self.0.as_chunks().0[1])
+    }
+}
