@@ -22,18 +22,24 @@ enum { BACKGROUND_TICKS = 10 };
 /// While a thread that does not count is running, so many looks in a row must find the others asleep.
 enum { QUIET_LOOKS = 4 };
 
+/// A background thread that has lost its processor may hold a lock for which the app waits. It has released that
+/// after running for this many ns.
+enum { LONGEST_LOCK = 500000 };
+
 static struct known {
     long id, stat, children; // the last two are descriptors
-    uint64_t look, wait;     // the last look that met it, and the last wait in which it ran
-    uint64_t ticks;          // its processor time when that wait first found it running
-    int is_background;
+    uint64_t look, grant;    // the last look that met it, and the last grant during which it ran
+    uint64_t ticks;          // its processor time when it was first found running then
+    uint64_t lull, ran;      // of a background thread: the last lull in which it ran, and its ns until then
+    enum thread_role role;
     enum excuse excuse;
 } known[KNOWN_THREADS];
 
 /// The processes of the last look, in the order in which it met them.
 static int32_t processes[PROCESSES];
-static int known_count, process_count, excused;
-static uint64_t looks, waits;
+static int known_count, process_count, excused, is_granting, may_block;
+/// A lull is a time in which no thread of the app is seen to run.
+static uint64_t looks, grants, lulls;
 
 // ---- Threads ----
 
@@ -82,12 +88,24 @@ static void add_process(int32_t id) {
     if (id > 0 && process_count < PROCESSES) processes[process_count++] = id;
 }
 
+/// A thread that waits for a disk, or that a signal has stopped, will go on.
+static int is_running(const char *fields) { return *fields == 'R' || *fields == 'D' || (*fields | 0x20) == 't'; }
+
+static int may_hold_lock(struct known *thread, long directory, const char *name) {
+    char text[128];
+    const char *digits = text;
+    long file = open_of(directory, name, "/schedstat");
+    read_text(file, text, sizeof text);
+    SYSTEM(close, file);
+    uint64_t ran = take_number(&digits);
+    if (thread->lull != lulls) thread->lull = lulls, thread->ran = ran;
+    return ran && ran - thread->ran < LONGEST_LOCK;
+}
+
 /// `given` is the excuse that a running thread gets at once.
 static int is_busy(struct known *thread, const char *fields, enum excuse accepted, enum excuse given) {
-    // A thread that waits for a disk, or that a signal has stopped, will go on.
-    if (!strchr("RDTt", *fields)) return 0;
-    if (thread->wait != waits) thread->wait = waits, thread->ticks = ticks_of(fields);
-    if (accepted == BACKGROUND_WORK && ticks_of(fields) - thread->ticks >= BACKGROUND_TICKS) given = BACKGROUND_WORK;
+    if (thread->grant != grants) thread->grant = grants, thread->ticks = ticks_of(fields);
+    if (is_granting && ticks_of(fields) - thread->ticks >= BACKGROUND_TICKS) given = BACKGROUND_WORK;
     if (given > thread->excuse) thread->excuse = given;
     excused |= thread->excuse >= accepted;
     return thread->excuse < accepted;
@@ -99,7 +117,7 @@ static int is_thread_busy(long directory, const char *name, enum excuse accepted
     long id = take_number(&digits);
     struct known spare, *thread = find(id);
     if (thread) thread->look = looks;
-    if (thread && thread->is_background) return 0;
+    if (thread && thread->role == WATCHER_THREAD) return 0;
     // A read fails if the ID now belongs to another thread.
     if (!thread || read_text(thread->stat, text, sizeof text) <= 0) {
         if (thread) close_files(thread);
@@ -109,9 +127,11 @@ static int is_thread_busy(long directory, const char *name, enum excuse accepted
         read_text(thread->stat, text, sizeof text);
     }
     const char *own_name = strchr(text, '(');
-    thread->is_background = own_name && role_of_thread(own_name + 1) == BACKGROUND_THREAD;
-    int busy = !thread->is_background && is_busy(thread, after_name(text), accepted, given);
-    if (!busy && read_text(thread->children, text, sizeof text) > 0)
+    thread->role = own_name ? role_of_thread(own_name + 1) : APP_THREAD;
+    const char *fields = after_name(text);
+    int busy = thread->role <= HELPER_THREAD && is_running(fields) && is_busy(thread, fields, accepted, given);
+    if (thread->role == BACKGROUND_THREAD && is_running(fields)) may_block |= may_hold_lock(thread, directory, name);
+    if (!busy && thread->role == APP_THREAD && read_text(thread->children, text, sizeof text) > 0)
         for (const char *next = text; *next; next += *next != 0) add_process(take_number(&next));
     if (thread == &spare) close_files(thread);
     return busy;
@@ -149,15 +169,17 @@ static int is_process_busy(int32_t id, enum excuse accepted, enum excuse given) 
 static int is_app_busy(struct agenda *agenda, enum excuse accepted, enum excuse given) {
     static int32_t own;
     if (!own) own = SYSTEM(getpid);
-    looks++, process_count = excused = 0;
+    static uint64_t events;
+    if (events != agenda->waits + agenda->turn) events = agenda->waits + agenda->turn, lulls++;
+    looks++, process_count = excused = may_block = 0;
     add_process(agenda->first);
     for (int i = 0; i < MEMBERS; i++)
         if (agenda->members[i].process) add_process(agenda->members[i].process);
     for (int i = 0; i < process_count; i++)
         if (processes[i] == own) processes[i--] = processes[--process_count];
-        else if (is_process_busy(processes[i], accepted, given)) return 1;
+        else if (is_process_busy(processes[i], accepted, given)) return lulls++, 1;
     forget_ended_threads();
-    return 0;
+    return may_block;
 }
 
 /// Changes whenever a thread of the last look's processes has run and gone to sleep.
@@ -186,7 +208,7 @@ int is_idle(struct agenda *agenda, enum excuse accepted) {
     return 1;
 }
 
-void begin_wait(void) { waits++; }
+void grant_background_work(int is_on) { is_granting = is_on, grants++, lulls++; }
 
 void excuse_running(struct agenda *agenda) { is_app_busy(agenda, ENDLESS_WORK, ENDLESS_WORK); }
 

@@ -11,11 +11,11 @@ enum excuse {
     ENDLESS_WORK,
 };
 
-/// Whether every thread of the app is asleep, or has at least the excuse `accepted`. If that is
-/// BACKGROUND_WORK, a thread gets it once it has computed for long since `begin_wait`.
+/// Whether every thread of the app is asleep, or has at least the excuse `accepted`.
 int is_idle(struct agenda *agenda, enum excuse accepted);
 
-void begin_wait(void);
+/// While this is on, a thread gets BACKGROUND_WORK once it has computed for long.
+void grant_background_work(int is_on);
 
 /// Gives ENDLESS_WORK to the threads that run.
 void excuse_running(struct agenda *agenda);

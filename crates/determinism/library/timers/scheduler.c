@@ -17,9 +17,6 @@ static const int64_t SHORT_LIMIT = 100 * NS_PER_MS;
 /// Calls of `pass_time` that are further apart belong to different waits for the app.
 static const int64_t GAP = 250 * NS_PER_MS;
 
-/// A busy app's clock begins to run after half of `app.timeout`, and at the latest after this.
-static const int64_t LONGEST_STAND = 30 * (int64_t)NS_PER_S;
-
 enum { LONGEST_PAUSE_MS = 10 };
 
 static int64_t real_now(void) { return real_ns(CLOCK_MONOTONIC); }
@@ -71,7 +68,6 @@ static int repeat_signals(struct agenda *agenda) {
 
 /// Waits until the app is idle, and returns false if it is still busy at the real time `limit`.
 static int settle(struct agenda *agenda, enum excuse accepted, int64_t limit) {
-    begin_wait();
     for (int64_t pause = 20 * NS_PER_US; !is_idle(agenda, accepted); pause = pause < NS_PER_MS ? 2 * pause : pause) {
         if (real_now() >= limit) return 0;
         SYSTEM(nanosleep, &(struct timespec){.tv_nsec = pause}, NULL);
@@ -104,8 +100,10 @@ enum step_result step(struct page *page, int finishes_work) {
     const int64_t limit = real_now() + (overruns_in_a_row >= 2 ? SHORT_LIMIT : (int64_t)next->stands * NS_PER_MS);
 
     // The last call may have set a timer that its thread has not begun to wait for.
-    int has_overrun = overruns(agenda, agenda->stepped ? BACKGROUND_WORK : ENDLESS_WORK, limit), has_fired = 0;
-    if (repeat_signals(agenda) || (has_excused() && first_due(agenda, time)))
+    grant_background_work(agenda->stepped != 0);
+    int has_overrun = 0, has_fired = 0, is_settled = settle(agenda, BACKGROUND_WORK, limit);
+    grant_background_work(0);
+    if (repeat_signals(agenda) || !is_settled || (has_excused() && first_due(agenda, time)))
         has_overrun |= overruns(agenda, ENDLESS_WORK, limit);
     if (page->running != sent) continue_numbering(page);
     page->running = sent;
@@ -160,7 +158,7 @@ int pass_time(struct page *page) {
     repeat_signals(agenda);
 
     int64_t since = later(stretch.began, agenda->moved_at), stood = real - since;
-    if ((stretch.is_overtime || stood > patience || stood > LONGEST_STAND) && !is_idle(agenda, ENDLESS_WORK)) {
+    if ((stretch.is_overtime || stood > patience) && !is_idle(agenda, BACKGROUND_WORK)) {
         run_clock(page, stood);
         return 1;
     }
@@ -170,13 +168,13 @@ int pass_time(struct page *page) {
     if (left > 3 * NS_PER_MS) return pause_for(left - 3 * NS_PER_MS);
 
     uint64_t waits = agenda->waits;
-    if (!is_idle(agenda, ENDLESS_WORK)) return pause_for(stood / 8);
+    if (!is_idle(agenda, BACKGROUND_WORK)) return pause_for(stood / 8);
     stretch.idle_at = waits + 1;
     // The sidecar must have asked again since the app became idle. Its response may be waiting to be read.
     if (left > 0 || was_idle_at != agenda->waits + 1 || timer != first_due(agenda, INT64_MAX)) return 1;
     note_drift(page, DRIFT_EXPIRY);
     move_clock(agenda, timer->deadline);
     fire(agenda, timer);
-    stretch.idle_at = settle(agenda, ENDLESS_WORK, real + NS_PER_MS) ? agenda->waits + 1 : 0;
+    stretch.idle_at = settle(agenda, BACKGROUND_WORK, real + NS_PER_MS) ? agenda->waits + 1 : 0;
     return 1;
 }

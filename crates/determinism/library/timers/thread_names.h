@@ -10,6 +10,7 @@ enum thread_role {
     HELPER_THREAD,
     /// It works beside the app, as a compiler does.
     BACKGROUND_THREAD,
+    WATCHER_THREAD,
 };
 
 static inline enum thread_role role_of_thread(const char *name) {
@@ -17,15 +18,25 @@ static inline enum thread_role role_of_thread(const char *name) {
         char start[16];
         enum thread_role role;
     } roles[] = {
-        {"VM Thread", HELPER_THREAD},         {"GC Thread#", HELPER_THREAD},
-        {"ZDriver", HELPER_THREAD},           {"ZWorker", HELPER_THREAD},
-        {"Shenandoah ", HELPER_THREAD},       {"C1 Compiler", BACKGROUND_THREAD},
-        {"C2 Compiler", BACKGROUND_THREAD},   {"JVMCI", BACKGROUND_THREAD},
-        {"G1 ", BACKGROUND_THREAD},           {"ZDirector", BACKGROUND_THREAD},
-        {"ZStat", BACKGROUND_THREAD},         {"ZUncommitter", BACKGROUND_THREAD},
-        {"VM Periodic", BACKGROUND_THREAD},   {"Monitor Deflat", BACKGROUND_THREAD},
-        {"Service Thread", BACKGROUND_THREAD}, {"byz-idle", BACKGROUND_THREAD},
-        {TIMER_WATCHER, BACKGROUND_THREAD},
+        {"V8Worker", HELPER_THREAD},
+        {"node-V8Worker", HELPER_THREAD},
+        {"VM Thread", HELPER_THREAD},
+        {"GC Thread#", HELPER_THREAD},
+        {"ZDriver", HELPER_THREAD},
+        {"ZWorker", HELPER_THREAD},
+        {"Shenandoah ", HELPER_THREAD},
+        {"C1 Compiler", BACKGROUND_THREAD},
+        {"C2 Compiler", BACKGROUND_THREAD},
+        {"JVMCI", BACKGROUND_THREAD},
+        {"G1 ", BACKGROUND_THREAD},
+        {"ZDirector", BACKGROUND_THREAD},
+        {"ZStat", BACKGROUND_THREAD},
+        {"ZUncommitter", BACKGROUND_THREAD},
+        {"VM Periodic", BACKGROUND_THREAD},
+        {"Monitor Deflat", BACKGROUND_THREAD},
+        {"Service Thread", BACKGROUND_THREAD},
+        {"byz-idle", WATCHER_THREAD},
+        {TIMER_WATCHER, WATCHER_THREAD},
     };
     for (size_t i = 0; i < sizeof roles / sizeof *roles; i++)
         if (!strncmp(name, roles[i].start, strlen(roles[i].start))) return roles[i].role;

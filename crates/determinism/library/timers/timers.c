@@ -30,6 +30,7 @@ static _Atomic long joined, listener;
 static __thread __attribute__((tls_model("initial-exec"))) struct {
     int64_t clock, shown;   // the agenda's clock at the last reading, and the result of that reading
     int64_t readings, turns; // since the clock moved or the thread waited
+    int64_t used;            // its processor time at the last multiple of READINGS_PER_MS
     enum thread_role role;
     int64_t deadline, real_deadline; // of its last timer
     uint64_t turn;
@@ -117,15 +118,31 @@ int64_t timer_clock(void) {
     return thread.shown = now > thread.shown ? now : thread.shown;
 }
 
-int64_t read_timer_clock(void) {
-    timer_clock();
-    if (++thread.readings > FREE_READINGS && thread.readings % READINGS_PER_MS == 0 && thread.role == APP_THREAD) {
-        // A thread that slept here would look idle.
-        while (real_ns(CLOCK_MONOTONIC) < agenda->moved_at + NS_PER_MS) SYSTEM(sched_yield);
-        thread.clock = agenda->clock += NS_PER_MS;
-        agenda->moved_at += NS_PER_MS;
-        note_drift(shared(), DRIFT_POLLING);
+static enum thread_role find_role(void) {
+    char name[16] = {0};
+    SYSTEM(prctl, PR_GET_NAME, name);
+    return thread.role = role_of_thread(name);
+}
+
+/// Call this after each READINGS_PER_MS readings. The JVM reads the clock for each class that it loads, and a
+/// different number of times on each replica. Those readings are far apart.
+static int is_polling(void) {
+    int64_t before = thread.used;
+    if (runtimes & JAVA && thread.readings <= FREE_READINGS) {
+        thread.used = real_ns(CLOCK_THREAD_CPUTIME_ID);
+        if (thread.readings > READINGS_PER_MS && thread.used - before > NS_PER_MS) thread.readings = READINGS_PER_MS;
     }
+    return thread.readings > FREE_READINGS && find_role() == APP_THREAD && !is_supervisor();
+}
+
+int64_t read_timer_clock(void) {
+    int64_t now = timer_clock();
+    if (++thread.readings % READINGS_PER_MS || !is_polling()) return now;
+    // A thread that slept here would look idle.
+    while (real_ns(CLOCK_MONOTONIC) < agenda->moved_at + NS_PER_MS) SYSTEM(sched_yield);
+    thread.clock = agenda->clock += NS_PER_MS;
+    agenda->moved_at += NS_PER_MS;
+    note_drift(shared(), DRIFT_POLLING);
     return timer_clock();
 }
 
@@ -171,9 +188,7 @@ static struct timer *take_timer(void) {
 /// Whether the JVM waits for itself, which must not depend on calls. Only its own code sleeps: `Thread.sleep`
 /// waits on a condition.
 static int is_wait_of_jvm(enum timer_use use, int64_t ns) {
-    char name[16] = {0};
-    SYSTEM(prctl, PR_GET_NAME, name);
-    thread.role = role_of_thread(name);
+    find_role();
     // The app's threads may all be waiting for this one, as for a safepoint.
     if (use == FOR_SLEEP && thread.role != BACKGROUND_THREAD && ns <= NS_PER_MS)
         agenda->pause_ends = real_ns(CLOCK_MONOTONIC) + 2 * NS_PER_MS;
