@@ -2,6 +2,7 @@
 //! one program, since linking all of the sidecar nine times takes minutes.
 
 mod adoption;
+mod agreed_timers;
 mod app_files;
 mod audit;
 mod audited_points;

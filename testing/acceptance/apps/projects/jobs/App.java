@@ -43,15 +43,15 @@ String answer(String[] parts) throws Exception {
     return lines.size() + " " + lines.getLast();
 }
 
-void main() throws IOException {
+void main(String[] arguments) throws IOException {
     record("start");
-    long period = Long.parseLong(System.getenv("PERIOD_MS"));
+    long period = Long.parseLong(arguments[0]);
     Runnable job = () -> record(UUID.randomUUID() + " " + ThreadLocalRandom.current().nextLong());
     timers.scheduleAtFixedRate(job, period, period, TimeUnit.MILLISECONDS);
     var server = HttpServer.create(new InetSocketAddress("127.0.0.1", Integer.parseInt(System.getenv("PORT"))), 0);
     server.createContext("/", exchange -> {
         try (exchange) {
-            var body = answer(exchange.getRequestURI().getPath().split("/")).getBytes();
+            var body = answer(exchange.getRequestURI().getPath().split("/", -1)).getBytes();
             exchange.sendResponseHeaders(200, body.length);
             exchange.getResponseBody().write(body);
         } catch (Exception error) {

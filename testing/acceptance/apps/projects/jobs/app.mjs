@@ -9,7 +9,7 @@ db.exec("PRAGMA synchronous = OFF; CREATE TABLE IF NOT EXISTS runs (line TEXT)")
 const sessions = new Set();
 
 const record = (line) => db.prepare("INSERT INTO runs VALUES (?)").run(`${line} ${Date.now()}`);
-setInterval(() => record(`${randomUUID()} ${Math.random()}`), Number(process.env.PERIOD_MS));
+setInterval(() => record(`${randomUUID()} ${Math.random()}`), Number(process.argv[2]));
 
 const spin = () => setImmediate(spin);
 

@@ -3,10 +3,11 @@
 import os
 import random
 import sqlite3
+import sys
 import time
 import uuid
 
-PERIOD = int(os.environ["PERIOD_MS"]) / 1000
+PERIOD = int(sys.argv[1]) / 1000
 ADDRESS = ("127.0.0.1", int(os.environ["PORT"]))
 sessions = set()
 db = sqlite3.connect("db", isolation_level=None, check_same_thread=False)

@@ -1,0 +1,282 @@
+//! Timers fire between the same calls on every replica and in every replay, without an option.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+use std::fs::File;
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use byzantine_harness::eventually::{DEADLINE, until};
+use byzantine_harness::exchange::Http;
+use byzantine_harness::programs::{byz, repository};
+use byzantine_harness::service::Part;
+use byzantine_harness::{Launch, Service};
+use nix::sys::signal::{Signal, kill};
+use tempfile::NamedTempFile;
+use tokio::time::sleep;
+
+const NODE: [&str; 2] = ["node", "app.mjs"];
+const THREADS: [&str; 2] = ["python3", "threads.py"];
+const ASYNCIO: [&str; 2] = ["python3", "loop.py"];
+const JAVA: [&str; 2] = ["java", "App.java"];
+
+/// Longer than a session of these apps.
+const EXPIRED: Duration = Duration::from_secs(2);
+
+#[tokio::test(flavor = "multi_thread")]
+async fn set_interval_runs_alike_everywhere() {
+    jobs_run_alike(&NODE).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn threading_timer_runs_alike_everywhere() {
+    jobs_run_alike(&THREADS).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn asyncio_runs_alike_everywhere() {
+    jobs_run_alike(&ASYNCIO).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_scheduled_executor_runs_alike_everywhere() {
+    jobs_run_alike(&JAVA).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restart_revives_no_session() {
+    let mut service = launch(&NODE, "3600000").start().await;
+    let session = format!("/session/{}", post(&service, "/login").await);
+    sleep(EXPIRED).await;
+    assert_eq!(post(&service, &session).await, "false");
+    service.stop().await;
+    service.start().await;
+    assert_eq!(post(&service, &session).await, "false");
+    service.stop().await;
+}
+
+/// The harness would not wait an hour for the replay.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replay_does_not_wait_for_an_hour_of_timers() {
+    const SECONDS: u64 = 3600;
+    let place = tempfile::tempdir().unwrap();
+    let [library, ahead] = ["fast_clock.so", "ahead"].map(|it| place.path().join(it));
+    let source = repository().join("testing/acceptance/tests/acceptance/fast_clock.c");
+    let mut compiler = Command::new("cc");
+    compiler
+        .args(["-shared", "-fPIC", "-o"])
+        .args([&library, &source]);
+    assert!(compiler.status().unwrap().success());
+    let launch = launch(&NODE, "1000").with_options(&["--faults", "0"]);
+    let launch = launch.with_variable("LD_PRELOAD", library.to_str().unwrap());
+    let launch = launch.with_variable("AHEAD", ahead.to_str().unwrap());
+    let mut service = launch.prepare().await;
+    service.expect_replicas(1);
+    service.start().await;
+    let (ahead, mut last) = (File::create(ahead).unwrap(), String::new());
+    for second in 1..=SECONDS {
+        ahead.set_len(second).unwrap();
+        last = post(&service, "/").await;
+    }
+    assert!(runs(&last) >= SECONDS, "{last}");
+    service.kill_everything();
+    let began = Instant::now();
+    service.start().await;
+    println!("{} runs, replayed in {:?}", runs(&last), began.elapsed());
+    assert_eq!(runs(&post(&service, "/").await), runs(&last) + 1);
+    assert_alike(&service).await;
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timer_that_never_ends_is_named_and_stops_no_service() {
+    for app in [NODE, THREADS] {
+        let (launch, _manifest) = launch_with(&app, "app: {image: local, timeout: 3s}");
+        let mut service = launch.start().await;
+        post(&service, "/endless").await;
+        for _ in 0..2 {
+            sleep(Duration::from_millis(100)).await;
+            assert_eq!(post(&service, "/session/none").await, "false");
+            let warnings = async || {
+                service
+                    .status(0)
+                    .await
+                    .unwrap_or_default()
+                    .warnings
+                    .concat()
+            };
+            until("the timer is named", warnings, |it| it.contains("a timer")).await;
+            service.kill_everything();
+            service.start().await;
+        }
+        service.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_handler_sleeps_for_its_real_length_also_on_an_unordered_path() {
+    let spec = "app: {image: local}, http: {unorderedPaths: [/sleep/301]}";
+    let (launch, _manifest) = launch_with(&ASYNCIO, spec);
+    let mut service = launch.start().await;
+    for path in ["/sleep/300", "/sleep/301"] {
+        let began = Instant::now();
+        post(&service, path).await;
+        assert!(began.elapsed() >= Duration::from_millis(300), "{path}");
+    }
+    service.stop().await;
+}
+
+/// The bare app would have stored the end of the session long before its stop.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timer_that_is_due_fires_before_a_stop() {
+    let launch = launch(&NODE, "3600000").with_options(&["--state", "directory"]);
+    let mut service = launch.start().await;
+    let token = post(&service, "/login").await;
+    sleep(EXPIRED).await;
+    service.stop().await;
+    service.start().await;
+    assert!(post(&service, "/").await.starts_with(&format!("1 {token}")));
+    service.stop().await;
+}
+
+#[test]
+fn the_doctor_meets_an_hourly_timer_without_waiting() {
+    let doctor = |job: &str| {
+        let app = format!(
+            "let seen = 0; setInterval(() => eval('{job}'), 3600_000); require('node:http')\
+             .createServer((_, it) => it.end(String(seen))).listen(process.env.PORT, '127.0.0.1')"
+        );
+        let project = tempfile::tempdir().unwrap();
+        let place = ["doctor", "--project", project.path().to_str().unwrap()];
+        let options = ["--pause=0s", "--idle=1h", "--timeout=3s", "--output=json"];
+        byz([&place[..], &options, &["--", "node", "-e", &app]].concat())
+    };
+    let fine = doctor("seen = Math.random()");
+    assert_eq!(fine.code, Some(0), "{fine:#?}");
+    let differs = doctor("seen = process.cpuUsage().user");
+    assert!(differs.output.contains("agreed-timer"), "{differs:#?}");
+    let endless = doctor("while (seen >= 0);");
+    assert!(endless.output.contains("endless-timer"), "{endless:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timer_of_go_is_named_as_the_cause() {
+    let built = tempfile::tempdir().unwrap();
+    let mut go = Command::new("go");
+    go.args(["build", "-o"])
+        .args([built.path().join("app"), project().join("ticker.go")]);
+    assert!(go.env("CGO_ENABLED", "0").status().unwrap().success());
+    let mut service = Launch::command(&["./app"])
+        .in_project(built.path())
+        .start()
+        .await;
+    let logs = async || {
+        let request = http::Request::post(service.gateway(0)).body("".into());
+        Http::default()
+            .send(request.unwrap(), DEADLINE)
+            .await
+            .unwrap();
+        service.logs()
+    };
+    let cause = "likely_cause=the app has a timer that fires by this machine's clock";
+    until("the timer is named", logs, |it| it.contains(cause)).await;
+    service.stop().await;
+}
+
+/// Three clients with idle gaps, a replica that keeps stalling, a kill, a snapshot and an audit.
+async fn jobs_run_alike(app: &[&str]) {
+    let launch = launch(app, "200").with_options(&["--state", "directory"]);
+    let mut service = launch.start().await;
+    let session = format!("/session/{}", post(&service, "/login").await);
+    let client = async |first: usize| {
+        for number in first..first + 45 {
+            post(&service, ["/", "/login", "/sleep/3", "/"][number % 4]).await;
+            if number % 15 == first {
+                sleep(EXPIRED / 3).await;
+            }
+        }
+    };
+    tokio::select! {
+        _ = async { tokio::join!(client(0), client(1), client(2)) } => {}
+        () = stall(&service, 1) => {}
+    }
+    assert_eq!(post(&service, &session).await, "false");
+    let before = runs(&post(&service, "/").await);
+    assert!(before > 3, "{before}");
+    assert_alike(&service).await;
+
+    service.kill_everything();
+    service.start().await;
+    assert_eq!(post(&service, &session).await, "false");
+    assert!(runs(&post(&service, "/").await) > before);
+    let (data, project) = (service.data(), project());
+    let [data, project] = [&data, &project].map(|it| it.to_str().unwrap());
+    let snapshot = byz(["snapshot", "--data", data]);
+    assert_eq!(snapshot.code, Some(0), "{snapshot:#?}");
+    post(&service, "/").await;
+    assert_alike(&service).await;
+    service.stop().await;
+
+    let audit = ["audit", "--replay", "--data", data, "--project", project];
+    let audit = byz([&audit[..], &["--"], app, &["200"]].concat());
+    assert_eq!(audit.code, Some(0), "{audit:#?}");
+}
+
+/// Stops a replica's app and its sidecar in turns, until it is dropped.
+async fn stall(service: &Service, replica: u8) {
+    struct Stopped(nix::unistd::Pid);
+    impl Drop for Stopped {
+        fn drop(&mut self) {
+            kill(self.0, Signal::SIGCONT).unwrap();
+        }
+    }
+    for part in [Part::App, Part::Sidecar].into_iter().cycle() {
+        let stopped = Stopped(service.pid(replica, part).unwrap());
+        kill(stopped.0, Signal::SIGSTOP).unwrap();
+        sleep(Duration::from_millis(110)).await;
+        drop(stopped);
+        sleep(Duration::from_millis(30)).await;
+    }
+}
+
+/// Waits until all replicas have executed every call, and finds none that has differed.
+async fn assert_alike(service: &Service) {
+    let last = service.status(0).await.unwrap().ordinal;
+    for replica in service.replicas() {
+        let status = async || service.status(replica).await.unwrap_or_default();
+        let status = until("it has caught up", status, |it| it.ordinal >= last).await;
+        assert!(status.divergences.is_empty(), "{status:#?}");
+    }
+    assert!(!service.logs().contains("differ"), "{}", service.logs());
+}
+
+fn project() -> PathBuf {
+    repository().join("testing/acceptance/apps/projects/jobs")
+}
+
+fn launch(app: &[&str], period_ms: &str) -> Launch {
+    Launch::command(&[app, &[period_ms]].concat()).in_project(&project())
+}
+
+/// With a manifest that has these lines below `spec`. It lasts as long as the returned file.
+fn launch_with(app: &[&str], spec: &str) -> (Launch, NamedTempFile) {
+    let manifest = NamedTempFile::new().unwrap();
+    let head = "apiVersion: byzantine.dev/v1alpha1\nkind: ByzantineService\nmetadata: {name: jobs}";
+    std::fs::write(&manifest, format!("{head}\nspec: {{{spec}}}\n")).unwrap();
+    let options = ["-f", manifest.path().to_str().unwrap()];
+    (launch(app, "3600000").with_options(&options), manifest)
+}
+
+/// The body of a response, which must have the status 200.
+async fn post(service: &Service, path: &str) -> String {
+    let request = http::Request::post(format!("{}{path}", service.gateway(0)));
+    let request = request.body("".into()).unwrap();
+    let response = Http::default().send(request, DEADLINE).await.unwrap();
+    assert_eq!(response.status, 200, "{path}: {}", response.text());
+    response.text()
+}
+
+/// How many lines the app's timers have stored, according to a response.
+fn runs(response: &str) -> u64 {
+    response.split(' ').next().unwrap().parse().unwrap()
+}
