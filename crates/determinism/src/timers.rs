@@ -15,7 +15,7 @@ pub const OVERRUN: &str = "a timer of the app has started work that did not end 
 pub const IF_OVERRUN: &str = "let each run of a timer end sooner, or raise the timeout";
 
 /// The size of `struct agenda`.
-pub(crate) const AGENDA_BYTES: u64 = 526_416;
+pub(crate) const AGENDA_BYTES: u64 = 526_424;
 
 /// The Unix socket of the process that fires the timers of the app that uses `page`.
 pub fn socket(page: &Path) -> PathBuf {

@@ -30,7 +30,7 @@ pub use handover::HandedOver;
 use points::{Call, Points};
 use tokio::sync::watch;
 
-use super::app::caller::{Caller, CallerParts};
+use super::app::caller::{Caller, CallerParts, OrderedCall};
 use super::app::client::AppClient;
 use super::app::failure::CallFailure;
 use super::app::health::Health;
@@ -232,6 +232,18 @@ impl Rerun {
     /// The path at which a request's large body must be stored during its call.
     pub fn place_of(&self, body: &Blob) -> PathBuf {
         self.blobs.directory().join(body.digest.to_string())
+    }
+
+    /// Leaves a call out, as the replicas' replays do.
+    pub async fn omit(&mut self, batch: &Execution, item: &ExecutionItem) {
+        if let Some(ordinal) = ordinal(item) {
+            let call = OrderedCall {
+                batch,
+                item,
+                ordinal,
+            };
+            self.app.omit(call, Occasion::Replay).await;
+        }
     }
 
     /// Calls the app, and returns the answer that a replica with this app would have given.

@@ -198,6 +198,11 @@ impl SoloApp {
         self.caller.prober().ask_health().await.is_ok()
     }
 
+    /// Waits for at most this long after a health check that has failed.
+    pub async fn pause(&self, length: std::time::Duration) {
+        self.caller.prober().pause(length).await;
+    }
+
     /// Lets the app finish its start or the last call. This must precede each call and the stop.
     pub async fn settle(&self) -> Idleness {
         self.caller.idleness().await

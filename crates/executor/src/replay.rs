@@ -302,7 +302,7 @@ impl Replayer {
                     Some((_, sent)) => self.check(replay, call, sent).await?,
                     None => self.replay_call(replay, call).await?,
                 }
-            } else {
+            } else if self.kind_of(item) != Kind::Vote {
                 Box::pin(replay.app.omit(call.ordered, occasion)).await;
             }
             (replay.passed)(ordinal);

@@ -5,12 +5,14 @@
 use std::convert::Infallible;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
-use tokio::time::{Instant, sleep};
+use tokio::task::yield_now;
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
 use super::tasks::lock;
 use super::unix_socket;
@@ -27,8 +29,12 @@ const OUTCALL_PAUSE: Duration = Duration::from_millis(1);
 /// How long a step waits for the refusals of its timers' outcalls.
 const OUTCALL_LIMIT: Duration = Duration::from_secs(1);
 
+const AWAIT_IDLENESS: u8 = b'I';
 const PASS: u8 = b'P';
 const PASS_IF_DOWN: u8 = b'D';
+
+/// Added to the pause in the reply to `PASS` if a timer has fired.
+const HAS_FIRED: u8 = 0x80;
 
 /// The reply to a step in which no timer has fired, and to one that has reached its time limit.
 const NOTHING_FIRED: u8 = 0;
@@ -37,14 +43,16 @@ const OVERRAN: u8 = 2;
 /// How many outcalls the app has begun, or `None` while it waits for one.
 type OutcallCount = Box<dyn Fn() -> Option<u64> + Send + Sync>;
 
-/// Which timers a step fires.
+/// What follows a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
 pub enum Step {
-    /// Those that are due.
-    Due = b'S',
-    /// Also those with which the app defers work by a few milliseconds.
-    Finish = b'F',
+    /// The timers that are due fire.
+    Call = b'S',
+    /// With agreed timing, so do those with which the app defers work by a few milliseconds.
+    TimedCall = b'T',
+    /// The same, and more of the work that sleeps between its parts is done.
+    Stop = b'E',
 }
 
 /// The timers of one app. The default stands for an app without any, and does nothing.
@@ -58,6 +66,8 @@ struct Shared {
     /// Held by the one wait that lets time pass for all.
     turn: tokio::sync::Mutex<()>,
     outcalls: OnceLock<OutcallCount>,
+    /// Whether the app was idle when its last health check began.
+    was_idle: AtomicBool,
 }
 
 impl AppTimers {
@@ -68,6 +78,7 @@ impl AppTimers {
             connection: Mutex::default(),
             turn: tokio::sync::Mutex::default(),
             outcalls: OnceLock::new(),
+            was_idle: AtomicBool::new(false),
         })))
     }
 
@@ -107,9 +118,31 @@ impl AppTimers {
         self.passing(PASS, work).await
     }
 
-    /// Waits between two health checks of an app that is down, and may need its timers to get up.
-    pub async fn pause(&self, length: Duration) {
+    /// Waits between two checks of an app that does not listen, and may need its timers to do so.
+    pub async fn pause_while_down(&self, length: Duration) {
+        if let Some(shared) = &self.0 {
+            shared.was_idle.store(false, Relaxed);
+        }
         self.passing(PASS_IF_DOWN, sleep(length)).await;
+    }
+
+    /// The same for an app that listens and is not healthy. It gets a check after each timer, so that
+    /// every replica finds it healthy at the same point.
+    pub async fn pause_while_unhealthy(&self, length: Duration) {
+        let end = Instant::now() + length;
+        let Some(shared) = &self.0 else {
+            return sleep_until(end).await;
+        };
+        if shared.was_idle.load(Relaxed) {
+            let fired = async { while !shared.pass_once(PASS).await {} };
+            // An app without timers may become healthy too.
+            let _ = timeout_at(end, fired).await;
+        }
+        let reply = shared.command(AWAIT_IDLENESS).await;
+        shared.was_idle.store(matches!(reply, Ok(1)), Relaxed);
+        if reply.is_err() {
+            sleep_until(end).await;
+        }
     }
 
     async fn passing<T>(&self, command: u8, work: impl Future<Output = T>) -> T {
@@ -137,13 +170,26 @@ impl Shared {
     async fn pass(&self, command: u8) -> Infallible {
         let _turn = self.turn.lock().await;
         loop {
-            if self.outcall_count().is_none() {
-                sleep(FIRST_PAUSE).await;
-                continue;
-            }
-            let millis = self.command(command).await;
-            sleep(millis.map_or(RETRY_PAUSE, |it| Duration::from_millis(it.max(1).into()))).await;
+            self.pass_once(command).await;
         }
+    }
+
+    /// Sends a command and waits until the next is due. Returns whether a timer has fired.
+    async fn pass_once(&self, command: u8) -> bool {
+        if self.outcall_count().is_none() {
+            sleep(FIRST_PAUSE).await;
+            return false;
+        }
+        let Ok(reply) = self.command(command).await else {
+            sleep(RETRY_PAUSE).await;
+            return false;
+        };
+        match reply & !HAS_FIRED {
+            // The tasks that read the app's response must run first.
+            0 => yield_now().await,
+            millis => sleep(Duration::from_millis(millis.into())).await,
+        }
+        reply & HAS_FIRED != 0
     }
 
     async fn command(&self, command: u8) -> io::Result<u8> {

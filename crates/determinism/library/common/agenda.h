@@ -22,9 +22,13 @@ struct timer {
     struct timespec limit; // for the kernel: centuries away, and 0 once the timer has fired
 };
 
+/// A supervisor has forked a server, and accepts no connection itself. gunicorn's master is one.
+enum member_role { NO_SERVER, SERVER, SUPERVISOR };
+
 /// A process whose timers are on the agenda.
 struct member {
-    _Atomic int32_t process, is_stopping;
+    _Atomic int32_t process;
+    _Atomic uint8_t role, is_stopping;
 };
 
 enum { TIMERS = 8192, MEMBERS = 256 };
@@ -34,16 +38,16 @@ struct agenda {
     _Atomic uint8_t has_overrun;     // the work of a timer has outlasted `app.timeout`
     _Atomic uint8_t has_real_timers; // a timer that is not on the agenda has fired between calls
     _Atomic uint8_t is_crowded;      // the last step has ended beside a running thread
+    _Atomic uint8_t is_stepping;
     _Atomic int64_t stepped;         // the agreed time of the last step, in ms; 0 before the first
 
-    _Atomic int64_t clock;
+    _Atomic int64_t clock, skipped; // the second is the part that steps have added
     // By the kernel's monotonic clock: when `clock` last moved, when the app began to listen, and when the
     // latest pause of a runtime's own work ends.
     _Atomic int64_t moved_at, listened_at, pause_ends;
     _Atomic uint64_t turn;      // counts the steps and the fired timers
     _Atomic uint64_t waits;     // counts the timers that were set
     _Atomic int32_t first;      // the app's first process
-    _Atomic int32_t supervisor; // the process that has forked the server, as gunicorn's master has
     _Atomic int64_t used;       // no timer from this position on was ever taken
     struct member members[MEMBERS];
     struct timer timers[TIMERS];

@@ -83,7 +83,7 @@ struct page {
 
 enum { PAGE_VERSION = 1 };
 _Static_assert(sizeof(struct moment) == 72 && offsetof(struct page, agenda) == 5488, "src/page.rs differs");
-_Static_assert(sizeof(struct agenda) == 526416 && offsetof(struct agenda, stepped) == 8, "src/timers.rs differs");
+_Static_assert(sizeof(struct agenda) == 526424 && offsetof(struct agenda, stepped) == 8, "src/timers.rs differs");
 _Static_assert(offsetof(struct page, running) == 232, "src/page.rs differs");
 _Static_assert(offsetof(struct page, request_lengths) == 3408, "src/page.rs differs");
 

@@ -30,7 +30,7 @@ static long futex(long word, long operation, long value, long timeout, long othe
         clockid_t clock = operation & ON_WALL_CLOCK ? CLOCK_REALTIME : CLOCK_MONOTONIC;
         ns = to_ns(at.tv_sec, at.tv_nsec) - real_ns(clock);
     }
-    struct timer *timer = waits && time ? set_timer(FOR_LOCK, command == WAIT ? ns : time_to_deadline()) : NULL;
+    struct timer *timer = waits && time ? set_timer(FOR_DEADLINE, command == WAIT ? ns : time_to_deadline()) : NULL;
     long result = ORIGINAL(syscall)(SYS_futex, word, operation, value, timer ? (long)&timer->limit : timeout, other, mask);
     if (has_expired(timer) && result < 0 && errno == EINTR) errno = ETIMEDOUT;
     if (waits) note_wait(WAIT_SEMAPHORE, ns, result < 0 && errno == ETIMEDOUT);

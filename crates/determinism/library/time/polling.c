@@ -105,7 +105,10 @@ void note_wait(enum wait_kind kind, int64_t ns, int expired) {
     note_end_of_wait(ns, !ns && expired && kind == WAIT_EVENTS);
     if (ns != 0 && !has_agreed_timers()) note_wakeup(expired);
     if (ns >= NS_PER_S && expired && !has_agreed_timers()) note_real_timer();
-    if (ns == 0) {
+    if (ns && is_in_step()) {
+        // The step moves the wall clock itself.
+        thread.request = 0;
+    } else if (ns == 0) {
         round->has_yielded |= expired;
     } else if (!expired) {
         // A lock that was obtained after some timeouts, like Python's GIL, was not a sleep.

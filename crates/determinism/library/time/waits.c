@@ -110,7 +110,7 @@ WRAP(int, clock_nanosleep, clockid_t clock, int flags, const struct timespec *ti
         return slept(!timer ? original(clock, flags, time, left) : sleep_on(timer, left) ? EINTR : 0, ns);
     }
     struct deadline until = on_clock(clock, time);
-    struct timer *timer = set_timer(FOR_SLEEP, time_to_deadline());
+    struct timer *timer = set_timer(FOR_DEADLINE, time_to_deadline());
     return slept(!timer ? original(clock, flags, &until.at, left) : sleep_on(timer, NULL) ? EINTR : 0, until.ns);
 }
 
@@ -121,7 +121,7 @@ static const struct timespec *limit_of(const struct timer *timer, const struct t
 
 /// The timeout of Python's lock makes a running thread give way, so it stays real.
 static struct timer *timer_for(const void *condition) {
-    return is_python_lock(condition) ? NULL : set_timer(FOR_LOCK, time_to_deadline());
+    return is_python_lock(condition) ? NULL : set_timer(FOR_DEADLINE, time_to_deadline());
 }
 
 static int signaled(const void *condition, struct timer *timer, int error, int64_t ns) {
@@ -169,7 +169,7 @@ WRAP(int, sem_timedwait, sem_t *semaphore, const struct timespec *deadline) {
     __auto_type original = WAITING(sem_timedwait);
     if (!deadline) return original(semaphore, NULL);
     struct deadline until = on_either_clock(deadline);
-    struct timer *timer = set_timer(FOR_LOCK, time_to_deadline());
+    struct timer *timer = set_timer(FOR_DEADLINE, time_to_deadline());
     return posted(timer, original(semaphore, limit_of(timer, &until.at)), until.ns);
 }
 
@@ -177,7 +177,7 @@ WRAP(int, sem_clockwait, sem_t *semaphore, clockid_t clock, const struct timespe
     __auto_type original = WAITING(sem_clockwait);
     struct deadline until = on_clock(clock, deadline);
     struct timespec at = original ? until.at : on_wall_clock(clock, &until.at);
-    struct timer *timer = set_timer(FOR_LOCK, time_to_deadline());
+    struct timer *timer = set_timer(FOR_DEADLINE, time_to_deadline());
     int result = original ? original(semaphore, clock, limit_of(timer, &at))
                           : ORIGINAL(sem_timedwait)(semaphore, limit_of(timer, &at));
     return posted(timer, result, until.ns);

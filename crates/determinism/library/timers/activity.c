@@ -231,6 +231,6 @@ int has_members(struct agenda *agenda) {
     int any = 0;
     for (struct member *member = agenda->members; member < agenda->members + MEMBERS; member++)
         if (member->process && is_alive(member->process)) any = 1;
-        else if (member->process) member->process = member->is_stopping = 0;
+        else if (member->process) member->process = member->role = member->is_stopping = 0;
     return any;
 }

@@ -11,6 +11,15 @@
 /// Event loops defer work with timers up to SHORT_WAIT. A step follows them for at most DEFERRED_WORK.
 static const int64_t SHORT_WAIT = 5 * NS_PER_MS, DEFERRED_WORK = 100 * NS_PER_MS;
 
+/// A step crosses its first `span` in equal `rounds`, and the rest in one. Work that sleeps between its parts thus
+/// goes on, and a long idle time does not multiply the runs of a job. After a stop, what is left is lost.
+static const struct {
+    int64_t span, rounds;
+} FOR_CALL = {10 * (int64_t)NS_PER_S, 64}, FOR_STOP = {60 * (int64_t)NS_PER_S, 2000};
+
+/// How much of the delay of one timer the next may make up.
+static const int64_t MOST_LATENESS = 10 * NS_PER_MS;
+
 /// The time limit of a step after two in a row have exceeded theirs.
 static const int64_t SHORT_LIMIT = 100 * NS_PER_MS;
 
@@ -81,56 +90,97 @@ static int settle(struct agenda *agenda, enum excuse accepted, int64_t limit) {
 static struct stretch {
     int64_t began, asked; // real times
     uint64_t idle_at;     // the agenda's count of waits when the last call found the app idle, plus 1; or 0
+    int64_t lateness;     // of the last timer
     int is_overtime;
 } stretch;
 
-/// Like `settle`, but at the limit it excuses the threads that run. Returns whether it had to.
-static int overruns(struct agenda *agenda, enum excuse accepted, int64_t limit) {
-    if (settle(agenda, accepted, limit)) return 0;
-    excuse_running(agenda);
-    return 1;
+struct step {
+    struct agenda *agenda;
+    int64_t limit; // a real time
+    int has_fired, has_overrun;
+};
+
+/// Waits for all work of the app. At the limit it excuses the threads that run.
+static void await_work(struct step *step) {
+    if (settle(step->agenda, ENDLESS_WORK, step->has_overrun ? real_now() + SHORT_LIMIT : step->limit)) return;
+    excuse_running(step->agenda);
+    step->has_overrun = 1;
 }
 
-enum step_result step(struct page *page, int finishes_work) {
+/// The last call may have set a timer that its thread has not begun to wait for. Unless a timer is due at `time`,
+/// longer work goes on.
+static void await_timers(struct step *step, int64_t time) {
+    struct agenda *agenda = step->agenda;
+    grant_background_work(agenda->stepped != 0);
+    int is_settled = settle(agenda, BACKGROUND_WORK, step->limit);
+    grant_background_work(0);
+    if (repeat_signals(agenda) || !is_settled || (has_excused() && first_due(agenda, time))) await_work(step);
+}
+
+/// Moves the clock to `time`, and fires the timers that are due then.
+static void fire_round(struct step *step, int64_t time) {
+    struct agenda *agenda = step->agenda;
+    if (time > agenda->clock) agenda->skipped += time - agenda->clock;
+    move_clock(agenda, time);
+    for (struct timer *timer; (timer = first_due(agenda, agenda->clock));) {
+        step->has_overrun |= real_now() > step->limit;
+        if (real_now() > step->limit + NS_PER_S) return;
+        fire(agenda, timer);
+        step->has_fired = 1;
+        await_work(step);
+    }
+}
+
+/// Fires the timers before the time of `moment`, which shows each round's time meanwhile. The rounds do not depend
+/// on the deadlines, because those of a runtime's own timers differ between replicas.
+static void fire_early_rounds(struct step *step, struct moment *moment, int is_stop) {
+    const int64_t ms = moment->time, micros = moment->micros, end = monotonic_at(ms);
+    const int64_t start = step->agenda->clock / NS_PER_MS * NS_PER_MS;
+    const __auto_type most = is_stop ? FOR_STOP : FOR_CALL;
+    const int64_t span = end - start < most.span ? end - start : most.span;
+    const int64_t length = later(1, (span / NS_PER_MS + most.rounds - 1) / most.rounds) * NS_PER_MS;
+    for (int64_t time = start + length; time < end && time <= start + span && !step->has_overrun; time += length) {
+        if (!first_due(step->agenda, time)) continue;
+        moment->time = ms - (end - time) / NS_PER_MS, moment->micros = 0;
+        fire_round(step, time);
+    }
+    moment->time = ms, moment->micros = micros;
+}
+
+enum step_result step(struct page *page, enum step_kind kind) {
     static int overruns_in_a_row;
     struct agenda *agenda = &page->agenda;
     const uint64_t sent = page->sent;
-    const struct moment *next = &page->requests[sent & 1];
-    const int64_t time = monotonic_at(next->time);
-    const int64_t limit = real_now() + (overruns_in_a_row >= 2 ? SHORT_LIMIT : (int64_t)next->stands * NS_PER_MS);
+    struct moment *moment = &page->requests[sent & 1];
+    const int64_t time = monotonic_at(moment->time);
+    const int64_t patience = overruns_in_a_row >= 2 ? SHORT_LIMIT : (int64_t)moment->stands * NS_PER_MS;
+    struct step step = {.agenda = agenda, .limit = real_now() + patience};
 
-    // The last call may have set a timer that its thread has not begun to wait for.
-    grant_background_work(agenda->stepped != 0);
-    int has_overrun = 0, has_fired = 0, is_settled = settle(agenda, BACKGROUND_WORK, limit);
-    grant_background_work(0);
-    if (repeat_signals(agenda) || !is_settled || (has_excused() && first_due(agenda, time)))
-        has_overrun |= overruns(agenda, ENDLESS_WORK, limit);
+    await_timers(&step, time);
     if (page->running != sent) continue_numbering(page);
     page->running = sent;
     page->starting = 0;
     for (int i = 0; i < MEMBERS; i++)
         if (agenda->members[i].is_stopping) agenda->members[i].is_stopping = 0;
-    move_clock(agenda, time);
 
-    for (;;) {
-        struct timer *timer = first_due(agenda, agenda->clock);
-        if (!timer && finishes_work && agenda->clock < time + DEFERRED_WORK) {
-            timer = first_due(agenda, agenda->clock + SHORT_WAIT);
-            if (timer) move_clock(agenda, timer->deadline);
-        }
-        if (!timer) break;
-        fire(agenda, timer);
-        has_fired = 1;
-        has_overrun |= overruns(agenda, ENDLESS_WORK, has_overrun ? real_now() + SHORT_LIMIT : limit);
-        if (real_now() > limit + NS_PER_S) break;
+    agenda->is_stepping = 1;
+    fire_early_rounds(&step, moment, kind == BEFORE_STOP);
+    fire_round(&step, time);
+    for (struct timer *near; kind != BEFORE_CALL && !step.has_overrun && agenda->clock < time + DEFERRED_WORK;) {
+        if (!(near = first_due(agenda, agenda->clock + SHORT_WAIT))) break;
+        fire_round(&step, near->deadline);
     }
-    overruns_in_a_row = has_overrun ? overruns_in_a_row + 1 : 0;
-    agenda->has_overrun |= has_overrun;
+    agenda->is_stepping = 0;
+
+    overruns_in_a_row = step.has_overrun ? overruns_in_a_row + 1 : 0;
+    agenda->has_overrun |= step.has_overrun;
     agenda->is_crowded = has_excused();
-    agenda->stepped = next->time;
+    agenda->stepped = moment->time;
     stretch = (struct stretch){0};
-    return has_overrun ? OVERRAN : has_fired ? FIRED : NOTHING_FIRED;
+    return step.has_overrun ? OVERRAN : step.has_fired ? FIRED : NOTHING_FIRED;
 }
+
+int await_idleness(struct agenda *agenda) { return settle(agenda, BACKGROUND_WORK, real_now() + GAP / 2); }
 
 // ---- Within a call, a start or a stop ----
 
@@ -148,6 +198,12 @@ static void run_clock(struct page *page, int64_t stood) {
     if (timer) fire(agenda, timer);
 }
 
+/// The real time until a timer has waited its length.
+static int64_t time_left(struct agenda *agenda, const struct timer *timer) {
+    int64_t since = later(stretch.began, agenda->moved_at);
+    return later(timer->real_deadline, since + timer->deadline - agenda->clock) - stretch.lateness - real_now();
+}
+
 int pass_time(struct page *page) {
     struct agenda *agenda = &page->agenda;
     int64_t real = real_now(), patience = (int64_t)present(page)->stands / 2 * NS_PER_MS;
@@ -157,14 +213,14 @@ int pass_time(struct page *page) {
     stretch.idle_at = 0;
     repeat_signals(agenda);
 
-    int64_t since = later(stretch.began, agenda->moved_at), stood = real - since;
+    int64_t stood = real - later(stretch.began, agenda->moved_at);
     if ((stretch.is_overtime || stood > patience) && !is_idle(agenda, BACKGROUND_WORK)) {
         run_clock(page, stood);
         return 1;
     }
     struct timer *timer = first_due(agenda, INT64_MAX);
     if (!timer) return LONGEST_PAUSE_MS;
-    int64_t left = later(timer->real_deadline, since + timer->deadline - agenda->clock) - real;
+    int64_t left = time_left(agenda, timer);
     if (left > 3 * NS_PER_MS) return pause_for(left - 3 * NS_PER_MS);
 
     uint64_t waits = agenda->waits;
@@ -173,8 +229,10 @@ int pass_time(struct page *page) {
     // The sidecar must have asked again since the app became idle. Its response may be waiting to be read.
     if (left > 0 || was_idle_at != agenda->waits + 1 || timer != first_due(agenda, INT64_MAX)) return 1;
     note_drift(page, DRIFT_EXPIRY);
+    stretch.lateness = -left < MOST_LATENESS ? -left : MOST_LATENESS;
     move_clock(agenda, timer->deadline);
     fire(agenda, timer);
     stretch.idle_at = settle(agenda, BACKGROUND_WORK, real + NS_PER_MS) ? agenda->waits + 1 : 0;
-    return 1;
+    timer = first_due(agenda, INT64_MAX);
+    return HAS_FIRED | !(stretch.idle_at && timer && time_left(agenda, timer) <= 0);
 }

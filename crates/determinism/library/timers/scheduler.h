@@ -5,10 +5,20 @@
 /// What a step has done. `app_timers.rs` has the same values.
 enum step_result { NOTHING_FIRED, FIRED, OVERRAN };
 
-/// Puts the last moment that the sidecar has announced in force, sets the clock to its time, and fires the
-/// timers that are due. With `finishes_work` it also fires those that are at most a few ms away.
-enum step_result step(struct page *page, int finishes_work);
+/// What follows a step. These are also the commands for it. All but the first also fire the timers that are a
+/// few ms away.
+enum step_kind { BEFORE_CALL = 'S', BEFORE_TIMED_CALL = 'T', BEFORE_STOP = 'E' };
+
+/// Puts the last moment that the sidecar has announced in force, moves the clock to its time, and fires the
+/// timers that are due.
+enum step_result step(struct page *page, enum step_kind kind);
+
+/// Waits for a short time until the app is idle, and returns whether it is.
+int await_idleness(struct agenda *agenda);
+
+/// Added to the result of `pass_time` if it has fired a timer.
+enum { HAS_FIRED = 0x80 };
 
 /// Call this repeatedly while somebody waits for the app. It fires the earliest timer, if that has waited its
-/// real length and the app has nothing else to do. Returns the ms until the next call, at least 1.
+/// real length and the app has nothing else to do. Returns the ms until the next call.
 int pass_time(struct page *page);

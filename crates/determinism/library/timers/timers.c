@@ -24,11 +24,13 @@ enum { IDLE_TURNS = 200 };
 
 static struct agenda *agenda;
 static int runtimes, is_server;
-/// The process that last entered itself among the members, and the one that listened. A fork inherits both.
-static _Atomic long joined, listener;
+/// This process's entry, and that of the process which has forked it. A fork inherits them until it joins.
+static struct member nobody, *_Atomic member = &nobody, *_Atomic parent = &nobody;
+static _Atomic long joined;
 
 static __thread __attribute__((tls_model("initial-exec"))) struct {
     int64_t clock, shown;   // the agenda's clock at the last reading, and the result of that reading
+    int64_t skipped, lag;    // the agenda's sum of steps at the last reading, and the steps that it has not seen
     int64_t readings, turns; // since the clock moved or the thread waited
     int64_t used;            // its processor time at the last multiple of READINGS_PER_MS
     enum thread_role role;
@@ -41,9 +43,7 @@ static __thread __attribute__((tls_model("initial-exec"))) struct {
 
 // ---- Processes ----
 
-/// Returns this process's entry, or NULL if there is no room.
-static struct member *join(void) {
-    int32_t own = SYSTEM(getpid);
+static struct member *take_member(int32_t own) {
     for (int i = 0; i < MEMBERS; i++)
         if (agenda->members[i].process == own) return &agenda->members[i];
     for (int i = 0; i < MEMBERS; i++) {
@@ -52,7 +52,17 @@ static struct member *join(void) {
                                         __ATOMIC_SEQ_CST))
             return &agenda->members[i];
     }
-    return NULL;
+    return &nobody;
+}
+
+/// Makes this process a member, and returns its ID.
+static long join(void) {
+    long own = SYSTEM(getpid);
+    if (__atomic_exchange_n((long *)&joined, own, __ATOMIC_SEQ_CST) != own) {
+        parent = member;
+        member = take_member(own);
+    }
+    return own;
 }
 
 void agree_on_timers(enum runtime runtime) {
@@ -61,7 +71,7 @@ void agree_on_timers(enum runtime runtime) {
     // A program that the app runs for a request brings no watcher, which would live for another time on each replica.
     if (!page->starting && !page->agenda.watcher) return;
     agenda = &page->agenda;
-    joined = SYSTEM(getpid);
+    join();
     // The program that this one has replaced may have had threads.
     for (int i = 0; i < agenda->used && i < TIMERS; i++)
         if (agenda->timers[i].state >= TIMER_SET && agenda->timers[i].process == joined)
@@ -70,16 +80,20 @@ void agree_on_timers(enum runtime runtime) {
         agenda->moved_at = real_ns(CLOCK_MONOTONIC);
         agenda->clock = monotonic_at(page->start.time);
     }
-    join();
     if (ensure_watcher(page, getenv("BYZANTINE_PAGE"))) runtimes |= runtime;
 }
 
 int has_agreed_timers(void) { return runtimes; }
 
 void note_stop(void) {
-    struct member *own = join();
-    if (own) own->is_stopping = 1;
+    join();
+    member->is_stopping = 1;
     wake_watcher(agenda);
+}
+
+static void note_supervisor(void) {
+    join();
+    if (parent->role == NO_SERVER) parent->role = SUPERVISOR;
 }
 
 void note_listening(int file) {
@@ -88,17 +102,18 @@ void note_listening(int file) {
     uint32_t length = sizeof address;
     if (!page || SYSTEM(getsockname, file, &address, &length)) return;
     int is_app = loopback_port() ? has_port(&address, length, loopback_port()) : address.v4.sin_family != AF_UNIX;
-    if (!is_app) return;
-    page->agenda.listened_at = real_ns(CLOCK_MONOTONIC);
-    listener = SYSTEM(getpid);
+    if (is_app) page->agenda.listened_at = real_ns(CLOCK_MONOTONIC);
+    if (runtimes) note_supervisor();
 }
 
 void note_serving(void) {
     is_server = 1;
     if (!runtimes) return;
-    if (listener && listener == SYSTEM(getpid)) listener = 0;
-    if (agenda->supervisor && agenda->supervisor == SYSTEM(getpid)) agenda->supervisor = 0;
+    note_supervisor();
+    member->role = SERVER;
 }
+
+int is_in_step(void) { return runtimes && agenda->is_stepping; }
 
 void note_real_timer(void) {
     struct page *page = shared_with(AGREED_TIMERS);
@@ -107,13 +122,14 @@ void note_real_timer(void) {
 
 // ---- The clock ----
 
-/// After a step of the clock, a supervisor would kill its worker for its silence. So its clock stands.
-static int is_supervisor(void) { return agenda->supervisor && agenda->supervisor == SYSTEM(gettid); }
-
 int64_t timer_clock(void) {
-    int64_t now = agenda->clock;
-    if (thread.shown && is_supervisor()) return thread.shown;
+    int64_t now = agenda->clock, skipped = agenda->skipped;
+    // After a step, a supervisor would kill its worker for its silence. So its main thread sees none.
+    int is_supervisor = member->role == SUPERVISOR && member->process == SYSTEM(gettid);
+    thread.lag = is_supervisor ? thread.lag + skipped - thread.skipped : 0;
+    thread.skipped = skipped;
     if (now != thread.clock) thread.clock = now, thread.readings = thread.turns = 0;
+    now -= thread.lag;
     if (thread.role != APP_THREAD) now += real_ns(CLOCK_MONOTONIC) - agenda->moved_at;
     return thread.shown = now > thread.shown ? now : thread.shown;
 }
@@ -132,7 +148,7 @@ static int is_polling(void) {
         thread.used = real_ns(CLOCK_THREAD_CPUTIME_ID);
         if (thread.readings > READINGS_PER_MS && thread.used - before > NS_PER_MS) thread.readings = READINGS_PER_MS;
     }
-    return thread.readings > FREE_READINGS && find_role() == APP_THREAD && !is_supervisor();
+    return thread.readings > FREE_READINGS && find_role() == APP_THREAD;
 }
 
 int64_t read_timer_clock(void) {
@@ -185,14 +201,14 @@ static struct timer *take_timer(void) {
     return NULL;
 }
 
-/// Whether the JVM waits for itself, which must not depend on calls. Only its own code sleeps: `Thread.sleep`
-/// waits on a condition.
-static int is_wait_of_jvm(enum timer_use use, int64_t ns) {
-    find_role();
+/// Whether a runtime waits for itself, which must not depend on calls. A short sleep is the pause of a lock, whose
+/// other users may spin meanwhile. In the JVM, `Thread.sleep` waits on a condition.
+static int is_wait_of_runtime(enum timer_use use, int64_t ns) {
+    int is_pause = use == FOR_SLEEP && ns <= NS_PER_MS;
+    if (!(runtimes & (JAVA | NODE))) return is_pause;
     // The app's threads may all be waiting for this one, as for a safepoint.
-    if (use == FOR_SLEEP && thread.role != BACKGROUND_THREAD && ns <= NS_PER_MS)
-        agenda->pause_ends = real_ns(CLOCK_MONOTONIC) + 2 * NS_PER_MS;
-    return use == FOR_SLEEP || thread.role != APP_THREAD;
+    if (find_role() != BACKGROUND_THREAD && is_pause) agenda->pause_ends = real_ns(CLOCK_MONOTONIC) + 2 * NS_PER_MS;
+    return is_pause || thread.role != APP_THREAD || (use == FOR_SLEEP && runtimes & JAVA);
 }
 
 void note_timer_file(int file, int64_t ns) {
@@ -205,13 +221,8 @@ struct timer *set_timer(enum timer_use use, int64_t ns) {
     int64_t now = agenda->clock, for_file = thread.file_deadline - now;
     thread.waits_for_file = use >= FOR_EVENTS && for_file > 0 && (ns < 0 || for_file < ns);
     if (thread.waits_for_file) ns = for_file;
-    if (ns < 0 || ns > longest || (runtimes & JAVA && is_wait_of_jvm(use, ns))) return NULL;
-    long process = SYSTEM(getpid);
-    if (joined != process) {
-        joined = process;
-        join();
-        if (listener && listener != process) agenda->supervisor = listener;
-    }
+    if (ns < 0 || ns > longest || is_wait_of_runtime(use, ns)) return NULL;
+    long process = join();
     struct timer *timer = take_timer();
     if (!timer) return NULL;
     expect_signal();

@@ -36,8 +36,10 @@ void note_stop(void);
 // ---- These do nothing unless `has_agreed_timers` ----
 
 enum timer_use {
+    /// A sleep with a length.
     FOR_SLEEP,
-    FOR_LOCK,
+    /// A wait for a lock, or a sleep until a deadline.
+    FOR_DEADLINE,
     FOR_EVENTS,
     /// Like FOR_EVENTS, with a timeout that an event loop may have rounded up to milliseconds.
     FOR_LOOP,
@@ -53,6 +55,9 @@ struct timer *set_timer(enum timer_use use, int64_t ns);
 
 /// Frees a timer after its wait, and returns whether that has expired. NULL has not. Keeps `errno`.
 int has_expired(struct timer *timer);
+
+/// Whether the watcher is firing the timers that were due between calls.
+int is_in_step(void);
 
 /// Records the end of any wait. `is_idle_turn` means that it had the timeout 0 and found no event.
 void note_end_of_wait(int64_t ns, int is_idle_turn);

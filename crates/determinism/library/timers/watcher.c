@@ -9,6 +9,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/signalfd.h>
 #include <sys/socket.h>
 
 #include "../common/nanoseconds.h"
@@ -18,8 +19,15 @@
 #include "activity.h"
 #include "scheduler.h"
 
-/// `app_timers.rs` has the same values.
-enum command { STEP = 'S', FINISH = 'F', PASS = 'P', PASS_IF_DOWN = 'D' };
+/// The commands besides those of `enum step_kind`. `app_timers.rs` has the same values.
+enum command { AWAIT_IDLENESS = 'I', PASS = 'P', PASS_IF_DOWN = 'D' };
+
+/// All processes of an app get SIGTERM at a restart point. This long after the watcher, the app has got it too,
+/// even if it has no handler that would say so.
+static const int64_t SIGNAL_DELAY = 500 * NS_PER_MS;
+
+/// When the watcher got SIGTERM, by the kernel's monotonic clock; 0 if not since the last step.
+static int64_t terminated_at;
 
 /// PASS_IF_DOWN does nothing this soon after the app has begun to listen: the sidecar's next check may pass.
 static const int64_t JUST_LISTENING = 2 * (int64_t)NS_PER_S;
@@ -30,9 +38,11 @@ enum { USUAL_PAUSE = 1000, SHORT_PAUSE = 2 };
 enum { LISTENER, SIGNALS, FIRST_CLIENT, SOURCES = 32 };
 
 static uint8_t obey(struct page *page, char command) {
-    if (command == STEP || command == FINISH) return step(page, command == FINISH);
+    if (command == BEFORE_CALL || command == BEFORE_TIMED_CALL || command == BEFORE_STOP)
+        return terminated_at = 0, step(page, command);
+    if (command == AWAIT_IDLENESS) return await_idleness(&page->agenda);
     int is_new = real_ns(CLOCK_MONOTONIC) - page->agenda.listened_at < JUST_LISTENING;
-    return command == PASS_IF_DOWN && is_new ? UINT8_MAX : pass_time(page);
+    return command == PASS_IF_DOWN && is_new ? HAS_FIRED - 1 : pass_time(page);
 }
 
 static void serve(struct page *page, struct pollfd *client) {
@@ -57,6 +67,7 @@ static void admit(struct pollfd sources[SOURCES]) {
 static int passes_by_itself(struct page *page) {
     for (int i = 0; i < MEMBERS; i++)
         if (page->agenda.members[i].is_stopping) return 1;
+    if (terminated_at && real_ns(CLOCK_MONOTONIC) - terminated_at > SIGNAL_DELAY) return 1;
     return page->starting && !page->agenda.listened_at;
 }
 
@@ -100,9 +111,11 @@ static _Noreturn void watch(struct page *page, long listener) {
         }
         struct timespec timeout = to_timespec(pause);
         if (SYSTEM(ppoll, sources, SOURCES, &timeout) <= 0) continue;
-        char signal[128];
-        if (sources[SIGNALS].revents && SYSTEM(read, sources[SIGNALS].fd, signal, sizeof signal) > 0)
+        struct signalfd_siginfo signal;
+        if (sources[SIGNALS].revents && SYSTEM(read, sources[SIGNALS].fd, &signal, sizeof signal) > 0) {
             signaled = real_ns(CLOCK_MONOTONIC), checked = 0;
+            if (signal.ssi_signo != SIGURG) terminated_at = signaled;
+        }
         for (int i = FIRST_CLIENT; i < SOURCES; i++)
             if (sources[i].revents) serve(page, &sources[i]);
         if (sources[LISTENER].revents) admit(sources);

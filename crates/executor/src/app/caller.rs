@@ -376,7 +376,7 @@ impl Caller {
         // A timer may be about to save the app's state.
         if self.inputs.agenda().is_agreed() {
             let app = (&*self.client, &mut self.inputs);
-            timers::fire(app, (&moment, occasion), Step::Finish, self.app.timeout).await;
+            timers::fire(app, (&moment, occasion), Step::Stop, self.app.timeout).await;
         }
         self.inputs.interrupt(&moment);
     }
@@ -392,9 +392,9 @@ impl Caller {
         self.client.note_timers(agenda.is_agreed());
         if agenda.is_agreed() && agenda.stepped() < moment.millis() {
             let step = if self.has_watcher() {
-                Step::Finish
+                Step::TimedCall
             } else {
-                Step::Due
+                Step::Call
             };
             let app = (&*self.client, &mut self.inputs);
             Box::pin(timers::fire(
@@ -410,9 +410,11 @@ impl Caller {
 
     /// Fires the timers that preceded a call which a replay omits.
     pub(crate) async fn omit(&mut self, call: OrderedCall<'_>, occasion: Occasion) {
-        if self.inputs.agenda().is_agreed() {
+        let (item, rules) = (call.item, self.rules(call.item.place));
+        let is_admitted = || rules.responder.admit(item.place, &item.request).is_ok();
+        if self.inputs.agenda().is_agreed() && !self.is_for_reader(item) && is_admitted() {
             self.wait_until_idle().await;
-            let stamp = Stamp::of_call(call.batch, call.item.place, call.ordinal);
+            let stamp = Stamp::of_call(call.batch, item.place, call.ordinal);
             (self.fire_timers(&stamp.moment(&self.inputs), occasion)).await;
         }
     }

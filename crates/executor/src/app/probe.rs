@@ -6,6 +6,7 @@
 
 use std::io::ErrorKind;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -56,6 +57,8 @@ pub(crate) struct Prober {
     starts_by_http: bool,
     /// The last instance that has passed one.
     started: Arc<Mutex<Option<Instance>>>,
+    /// Whether the last HTTP check has got a response, and has failed by its status.
+    is_refusing: Arc<AtomicBool>,
     awaits_loading: bool,
     /// The page of an app that may serve only if the library or the launcher reaches it.
     guarded_page: Option<PathBuf>,
@@ -79,6 +82,7 @@ impl Prober {
             is_provided,
             starts_by_http: !(is_provided && may_only_listen && app.health_path.is_none()),
             started: Arc::default(),
+            is_refusing: Arc::default(),
             awaits_loading: false,
             guarded_page: guarded.map(|it| it.page.clone()),
         }
@@ -122,7 +126,7 @@ impl Prober {
                 (Err(detail), _) => detail,
             };
             health.unhealthy(detail);
-            self.client.timers().pause(backoff.fail()).await;
+            self.pause(backoff.fail()).await;
         }
     }
 
@@ -147,9 +151,19 @@ impl Prober {
             }
             // Probing adds at most a twentieth to the start.
             let pause = (began.elapsed() / 20).clamp(START_PAUSE, LONGEST_PAUSE);
-            self.client.timers().pause(pause).await;
+            self.pause(pause).await;
         }
         false
+    }
+
+    /// Waits between two checks of an app that is not up.
+    pub(crate) async fn pause(&self, length: Duration) {
+        let timers = self.client.timers();
+        if self.is_refusing.load(Relaxed) {
+            timers.pause_while_unhealthy(length).await;
+        } else {
+            timers.pause_while_down(length).await;
+        }
     }
 
     async fn check_start(&self) -> Result<(), Detail> {
@@ -201,7 +215,10 @@ impl Prober {
             Some(path) => (path.as_str(), 200..300),
             None => ("/", 100..500),
         };
-        match self.client.probe(path).await {
+        let probed = self.client.probe(path).await;
+        let is_refusing = matches!(&probed, Ok((status, _)) if !wanted.contains(&status.as_u16()));
+        self.is_refusing.store(is_refusing, Relaxed);
+        match probed {
             Ok((status, _)) if wanted.contains(&status.as_u16()) => {
                 *lock(&self.started) = asked.or_else(|| self.instances.current());
                 Ok(())

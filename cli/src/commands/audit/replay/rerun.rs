@@ -362,6 +362,7 @@ impl<'a> Replays<'a> {
         let is_void = Rerun::is_write(item) && self.void.contains(&position(item));
         let is_for_reader = running.rerun.is_for_reader(item);
         if self.skipped.contains(&call) || is_void || is_for_reader && is_lost(certified) {
+            running.rerun.omit(batch, item).await;
             return Ok(None);
         }
         let discarded = running.rerun.discard_responses();

@@ -518,7 +518,7 @@ impl<'a> Instance<'a> {
             if Instant::now() >= deadline {
                 return false;
             }
-            self.solo.timers().pause(PROBE_INTERVAL).await;
+            self.solo.pause(PROBE_INTERVAL).await;
         }
         true
     }

@@ -553,6 +553,14 @@ fn tools() -> String {
 | a content in which a difference is located | 8 MiB; a larger one is compared by its digest |
 | the auditor's temporary files | a copy of the ledger without large bodies, and the app's files |
 
+## Agreed timers
+
+| Item | Limit |
+|---|---|
+| threads of an app that wait with a timeout at once | 8,192; further waits have their real length |
+| processes whose threads must be idle before a timer fires | 1,024 |
+| the wait of a request for timers | `app.timeout`; 100 ms after two requests in a row have waited that long |
+
 ## Connections to other services
 
 | Item | Limit |
