@@ -169,7 +169,7 @@ impl SoloApp {
     pub fn open_upstreams(mut self, upstreams: &[Upstream]) -> Result<Self, SidecarError> {
         self.ports = Ports::open(upstreams)?.map(Box::new);
         if let Some(ports) = &self.ports {
-            self.timers().follow_outcalls(ports.counter());
+            self.timers().follow_outcalls(ports.watch());
         }
         self.caller.inputs().lead_to(&self.app, upstreams)?;
         Ok(self)

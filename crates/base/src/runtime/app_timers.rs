@@ -26,7 +26,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// The pause between looks at an outcall that is in progress.
 const OUTCALL_PAUSE: Duration = Duration::from_millis(1);
 
-/// How long a step waits for the refusals of its timers' outcalls.
+/// How long a step waits for the refusal of a timer's outcall.
 const OUTCALL_LIMIT: Duration = Duration::from_secs(1);
 
 const AWAIT_IDLENESS: u8 = b'I';
@@ -36,12 +36,12 @@ const PASS_IF_DOWN: u8 = b'D';
 /// Added to the pause in the reply to `PASS` if a timer has fired.
 const HAS_FIRED: u8 = 0x80;
 
-/// The reply to a step in which no timer has fired, and to one that has reached its time limit.
-const NOTHING_FIRED: u8 = 0;
+/// The reply to a step that a timer's outcall has suspended, and to one that has reached its limit.
+const AWAITS_OUTCALL: u8 = 1;
 const OVERRAN: u8 = 2;
 
-/// How many outcalls the app has begun, or `None` while it waits for one.
-type OutcallCount = Box<dyn Fn() -> Option<u64> + Send + Sync>;
+/// Whether the app waits for the response to an outcall.
+type IsCalling = Box<dyn Fn() -> bool + Send + Sync>;
 
 /// What follows a step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,7 +65,7 @@ struct Shared {
     connection: Mutex<Option<UnixStream>>,
     /// Held by the one wait that lets time pass for all.
     turn: tokio::sync::Mutex<()>,
-    outcalls: OnceLock<OutcallCount>,
+    outcalls: OnceLock<IsCalling>,
     /// Whether the app was idle when its last health check began.
     was_idle: AtomicBool,
 }
@@ -83,9 +83,9 @@ impl AppTimers {
     }
 
     /// Stops the app's time while it waits for an outcall, which takes another time on each replica.
-    pub fn follow_outcalls(&self, count: impl Fn() -> Option<u64> + Send + Sync + 'static) {
+    pub fn follow_outcalls(&self, is_calling: impl Fn() -> bool + Send + Sync + 'static) {
         if let Some(shared) = &self.0 {
-            let is_first = shared.outcalls.set(Box::new(count)).is_ok();
+            let is_first = shared.outcalls.set(Box::new(is_calling)).is_ok();
             assert!(is_first, "an app has one set of ports for outcalls");
         }
     }
@@ -99,18 +99,16 @@ impl AppTimers {
         let Some(shared) = &self.0 else {
             return Ok(true);
         };
-        let mut count = shared.outcall_count();
-        let mut reply = shared.command(step as u8).await?;
-        let (has_fired, limit) = (reply != NOTHING_FIRED, Instant::now() + OUTCALL_LIMIT);
-        // A timer's outcall must get its refusal before it could be taken for one of the next call.
-        while has_fired && reply != OVERRAN && Instant::now() < limit {
-            match shared.outcall_count() {
-                None => sleep(OUTCALL_PAUSE).await,
-                same if same == count => break,
-                new => (count, reply) = (new, shared.command(step as u8).await?),
+        loop {
+            let reply = shared.command(step as u8).await?;
+            if reply != AWAITS_OUTCALL {
+                return Ok(reply != OVERRAN);
+            }
+            let limit = Instant::now() + OUTCALL_LIMIT;
+            while shared.is_calling() && Instant::now() < limit {
+                sleep(OUTCALL_PAUSE).await;
             }
         }
-        Ok(reply != OVERRAN)
     }
 
     /// Lets time pass for the app until `work`, which waits for it, has ended.
@@ -163,8 +161,8 @@ impl AppTimers {
 }
 
 impl Shared {
-    fn outcall_count(&self) -> Option<u64> {
-        self.outcalls.get().map_or(Some(0), |count| count())
+    fn is_calling(&self) -> bool {
+        self.outcalls.get().is_some_and(|is_calling| is_calling())
     }
 
     async fn pass(&self, command: u8) -> Infallible {
@@ -176,7 +174,7 @@ impl Shared {
 
     /// Sends a command and waits until the next is due. Returns whether a timer has fired.
     async fn pass_once(&self, command: u8) -> bool {
-        if self.outcall_count().is_none() {
+        if self.is_calling() {
             sleep(FIRST_PAUSE).await;
             return false;
         }

@@ -47,6 +47,7 @@ struct agenda {
     _Atomic int64_t moved_at, listened_at, pause_ends;
     _Atomic uint64_t turn;      // counts the steps and the fired timers
     _Atomic uint64_t waits;     // counts the timers that were set
+    _Atomic uint32_t outcalls;  // counts the connections to upstreams
     _Atomic int32_t first;      // the app's first process
     _Atomic int64_t used;       // no timer from this position on was ever taken
     struct member members[MEMBERS];

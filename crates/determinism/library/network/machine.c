@@ -53,6 +53,7 @@ WRAP(int, connect, int file, const void *address, uint32_t length) {
     int is_app = has_port(address, length, ports.seen) && (is_local(address) || is_of_machine(address));
     uint16_t port = is_app ? ports.real : upstream_at(address, length).real;
     if (port) length = with_port(&real, address, port), address = &real;
+    if (port && !is_app && shared_with(AGREED_TIMERS)) shared()->agenda.outcalls++;
     address = follow_listener(file, address, length, &real);
     long refusal = admit_connection(file, address, length, name_of(address, length));
     if (!refusal) refusal = admit_destination(file, address, length);

@@ -23,6 +23,9 @@ static const int64_t MOST_LATENESS = 10 * NS_PER_MS;
 /// The time limit of a step after two in a row have exceeded theirs.
 static const int64_t SHORT_LIMIT = 100 * NS_PER_MS;
 
+/// A stop may work until a time has passed, as the compaction of H2 does. Its clock runs after this.
+static const int64_t STOP_PATIENCE = 2 * (int64_t)NS_PER_S;
+
 /// Calls of `pass_time` that are further apart belong to different waits for the app.
 static const int64_t GAP = 250 * NS_PER_MS;
 
@@ -94,90 +97,109 @@ static struct stretch {
     int is_overtime;
 } stretch;
 
-struct step {
-    struct agenda *agenda;
-    int64_t limit; // a real time
-    int has_fired, has_overrun;
-};
+/// The step that is under way, or the last one.
+static struct step {
+    uint64_t moment;            // its number
+    int64_t ms, micros;         // its agreed time
+    int64_t round, length;      // the time of the current round, and that between two
+    int64_t last_early, end;    // the latest time of an early round, and that of the last round
+    int64_t limit;              // a real time
+    uint32_t outcalls;          // those that the sidecar has been told of
+    int has_overrun;
+} current;
+
+static int overruns_in_a_row;
 
 /// Waits for all work of the app. At the limit it excuses the threads that run.
-static void await_work(struct step *step) {
-    if (settle(step->agenda, ENDLESS_WORK, step->has_overrun ? real_now() + SHORT_LIMIT : step->limit)) return;
-    excuse_running(step->agenda);
-    step->has_overrun = 1;
+static void await_work(struct agenda *agenda) {
+    if (settle(agenda, ENDLESS_WORK, current.has_overrun ? real_now() + SHORT_LIMIT : current.limit)) return;
+    excuse_running(agenda);
+    current.has_overrun = 1;
 }
 
-/// The last call may have set a timer that its thread has not begun to wait for. Unless a timer is due at `time`,
-/// longer work goes on.
-static void await_timers(struct step *step, int64_t time) {
-    struct agenda *agenda = step->agenda;
+/// The last call may have set a timer that its thread has not begun to wait for. Unless a timer is due, longer work
+/// goes on.
+static void await_timers(struct agenda *agenda) {
     grant_background_work(agenda->stepped != 0);
-    int is_settled = settle(agenda, BACKGROUND_WORK, step->limit);
+    int is_settled = settle(agenda, BACKGROUND_WORK, current.limit);
     grant_background_work(0);
-    if (repeat_signals(agenda) || !is_settled || (has_excused() && first_due(agenda, time))) await_work(step);
+    if (repeat_signals(agenda) || !is_settled || (has_excused() && first_due(agenda, current.end))) await_work(agenda);
 }
 
-/// Moves the clock to `time`, and fires the timers that are due then.
-static void fire_round(struct step *step, int64_t time) {
-    struct agenda *agenda = step->agenda;
-    if (time > agenda->clock) agenda->skipped += time - agenda->clock;
-    move_clock(agenda, time);
-    for (struct timer *timer; (timer = first_due(agenda, agenda->clock));) {
-        step->has_overrun |= real_now() > step->limit;
-        if (real_now() > step->limit + NS_PER_S) return;
-        fire(agenda, timer);
-        step->has_fired = 1;
-        await_work(step);
-    }
-}
-
-/// Fires the timers before the time of `moment`, which shows each round's time meanwhile. The rounds do not depend
-/// on the deadlines, because those of a runtime's own timers differ between replicas.
-static void fire_early_rounds(struct step *step, struct moment *moment, int is_stop) {
-    const int64_t ms = moment->time, micros = moment->micros, end = monotonic_at(ms);
-    const int64_t start = step->agenda->clock / NS_PER_MS * NS_PER_MS;
-    const __auto_type most = is_stop ? FOR_STOP : FOR_CALL;
-    const int64_t span = end - start < most.span ? end - start : most.span;
-    const int64_t length = later(1, (span / NS_PER_MS + most.rounds - 1) / most.rounds) * NS_PER_MS;
-    for (int64_t time = start + length; time < end && time <= start + span && !step->has_overrun; time += length) {
-        if (!first_due(step->agenda, time)) continue;
-        moment->time = ms - (end - time) / NS_PER_MS, moment->micros = 0;
-        fire_round(step, time);
-    }
-    moment->time = ms, moment->micros = micros;
-}
-
-enum step_result step(struct page *page, enum step_kind kind) {
-    static int overruns_in_a_row;
+static void begin_step(struct page *page, int is_stop) {
     struct agenda *agenda = &page->agenda;
-    const uint64_t sent = page->sent;
-    struct moment *moment = &page->requests[sent & 1];
-    const int64_t time = monotonic_at(moment->time);
+    const struct moment *moment = &page->requests[page->sent & 1];
     const int64_t patience = overruns_in_a_row >= 2 ? SHORT_LIMIT : (int64_t)moment->stands * NS_PER_MS;
-    struct step step = {.agenda = agenda, .limit = real_now() + patience};
+    current = (struct step){page->sent, moment->time, moment->micros, .end = monotonic_at(moment->time),
+                            .limit = real_now() + patience, .outcalls = agenda->outcalls};
+    await_timers(agenda);
 
-    await_timers(&step, time);
-    if (page->running != sent) continue_numbering(page);
-    page->running = sent;
+    const __auto_type most = is_stop ? FOR_STOP : FOR_CALL;
+    current.round = agenda->clock / NS_PER_MS * NS_PER_MS;
+    const int64_t span = current.end - current.round < most.span ? current.end - current.round : most.span;
+    current.length = later(1, (span / NS_PER_MS + most.rounds - 1) / most.rounds) * NS_PER_MS;
+    current.last_early = current.round + span;
+
+    continue_numbering(page);
+    page->running = current.moment;
     page->starting = 0;
     for (int i = 0; i < MEMBERS; i++)
         if (agenda->members[i].is_stopping) agenda->members[i].is_stopping = 0;
-
     agenda->is_stepping = 1;
-    fire_early_rounds(&step, moment, kind == BEFORE_STOP);
-    fire_round(&step, time);
-    for (struct timer *near; kind != BEFORE_CALL && !step.has_overrun && agenda->clock < time + DEFERRED_WORK;) {
-        if (!(near = first_due(agenda, agenda->clock + SHORT_WAIT))) break;
-        fire_round(&step, near->deadline);
-    }
-    agenda->is_stepping = 0;
+}
 
-    overruns_in_a_row = step.has_overrun ? overruns_in_a_row + 1 : 0;
-    agenda->has_overrun |= step.has_overrun;
+static void skip_to(struct agenda *agenda, int64_t time) {
+    if (time > agenda->clock) agenda->skipped += time - agenda->clock;
+    move_clock(agenda, time);
+}
+
+/// Moves both clocks to the next round in which a timer is due, or to the last. The rounds do not depend on the
+/// deadlines, because those of a runtime's own timers differ between replicas.
+static void begin_round(struct page *page) {
+    do current.round += current.length;
+    while (current.round <= current.last_early && !first_due(&page->agenda, current.round));
+    if (current.round > current.last_early || current.has_overrun) current.round = current.end;
+    struct moment *moment = &page->requests[current.moment & 1];
+    moment->time = current.ms - (current.end - current.round) / NS_PER_MS;
+    moment->micros = current.round == current.end ? current.micros : 0;
+    skip_to(&page->agenda, current.round);
+}
+
+/// Returns the next timer of the step, after moving the clock to it, or NULL.
+static struct timer *next_timer(struct page *page, enum step_kind kind) {
+    struct agenda *agenda = &page->agenda;
+    struct timer *timer = first_due(agenda, agenda->clock);
+    current.has_overrun |= timer && real_now() > current.limit;
+    while (current.round < current.end && (!timer || current.has_overrun))
+        begin_round(page), timer = first_due(agenda, agenda->clock);
+    if (timer) return real_now() < current.limit + NS_PER_S ? timer : NULL;
+    if (kind == BEFORE_CALL || current.has_overrun || agenda->clock >= current.end + DEFERRED_WORK) return NULL;
+    timer = first_due(agenda, agenda->clock + SHORT_WAIT);
+    if (timer) skip_to(agenda, timer->deadline);
+    return timer;
+}
+
+enum step_result step(struct page *page, enum step_kind kind) {
+    struct agenda *agenda = &page->agenda;
+    if (current.moment == page->sent) await_work(agenda);
+    else begin_step(page, kind == BEFORE_STOP);
+    for (struct timer *timer;;) {
+        // A thread that waits for the sidecar looks idle.
+        if (current.outcalls != agenda->outcalls && real_now() < current.limit)
+            return current.outcalls = agenda->outcalls, AWAITS_OUTCALL;
+        if (!(timer = next_timer(page, kind))) break;
+        fire(agenda, timer);
+        await_work(agenda);
+    }
+    // The clock may have been ahead of the step from its beginning.
+    move_clock(agenda, current.end);
+    agenda->is_stepping = 0;
+    overruns_in_a_row = current.has_overrun ? overruns_in_a_row + 1 : 0;
+    agenda->has_overrun |= current.has_overrun;
     agenda->is_crowded = has_excused();
-    agenda->stepped = moment->time;
+    agenda->stepped = current.ms;
     stretch = (struct stretch){0};
-    return step.has_overrun ? OVERRAN : step.has_fired ? FIRED : NOTHING_FIRED;
+    return current.has_overrun ? OVERRAN : STEPPED;
 }
 
 int await_idleness(struct agenda *agenda) { return settle(agenda, BACKGROUND_WORK, real_now() + GAP / 2); }
@@ -204,9 +226,9 @@ static int64_t time_left(struct agenda *agenda, const struct timer *timer) {
     return later(timer->real_deadline, since + timer->deadline - agenda->clock) - stretch.lateness - real_now();
 }
 
-int pass_time(struct page *page) {
+int pass_time(struct page *page, int is_stop) {
     struct agenda *agenda = &page->agenda;
-    int64_t real = real_now(), patience = (int64_t)present(page)->stands / 2 * NS_PER_MS;
+    int64_t real = real_now(), patience = is_stop ? STOP_PATIENCE : (int64_t)present(page)->stands / 2 * NS_PER_MS;
     if (real - stretch.asked > GAP) stretch = (struct stretch){.began = real};
     stretch.asked = real;
     uint64_t was_idle_at = stretch.idle_at;

@@ -2,8 +2,9 @@
 #pragma once
 #include "../common/page.h"
 
-/// What a step has done. `app_timers.rs` has the same values.
-enum step_result { NOTHING_FIRED, FIRED, OVERRAN };
+/// How a step has ended. After AWAITS_OUTCALL, the sidecar answers the outcall and repeats its command.
+/// `app_timers.rs` has the same values.
+enum step_result { STEPPED, AWAITS_OUTCALL, OVERRAN };
 
 /// What follows a step. These are also the commands for it. All but the first also fire the timers that are a
 /// few ms away.
@@ -21,4 +22,4 @@ enum { HAS_FIRED = 0x80 };
 
 /// Call this repeatedly while somebody waits for the app. It fires the earliest timer, if that has waited its
 /// real length and the app has nothing else to do. Returns the ms until the next call.
-int pass_time(struct page *page);
+int pass_time(struct page *page, int is_stop);

@@ -37,12 +37,18 @@ enum { USUAL_PAUSE = 1000, SHORT_PAUSE = 2 };
 
 enum { LISTENER, SIGNALS, FIRST_CLIENT, SOURCES = 32 };
 
+static int is_stopping(struct page *page) {
+    for (int i = 0; i < MEMBERS; i++)
+        if (page->agenda.members[i].is_stopping) return 1;
+    return terminated_at && real_ns(CLOCK_MONOTONIC) - terminated_at > SIGNAL_DELAY;
+}
+
 static uint8_t obey(struct page *page, char command) {
     if (command == BEFORE_CALL || command == BEFORE_TIMED_CALL || command == BEFORE_STOP)
         return terminated_at = 0, step(page, command);
     if (command == AWAIT_IDLENESS) return await_idleness(&page->agenda);
     int is_new = real_ns(CLOCK_MONOTONIC) - page->agenda.listened_at < JUST_LISTENING;
-    return command == PASS_IF_DOWN && is_new ? HAS_FIRED - 1 : pass_time(page);
+    return command == PASS_IF_DOWN && is_new ? HAS_FIRED - 1 : pass_time(page, is_stopping(page));
 }
 
 static void serve(struct page *page, struct pollfd *client) {
@@ -64,12 +70,7 @@ static void admit(struct pollfd sources[SOURCES]) {
     else SYSTEM(close, client);
 }
 
-static int passes_by_itself(struct page *page) {
-    for (int i = 0; i < MEMBERS; i++)
-        if (page->agenda.members[i].is_stopping) return 1;
-    if (terminated_at && real_ns(CLOCK_MONOTONIC) - terminated_at > SIGNAL_DELAY) return 1;
-    return page->starting && !page->agenda.listened_at;
-}
+static int passes_by_itself(struct page *page) { return is_stopping(page) || (page->starting && !page->agenda.listened_at); }
 
 static int replace_watcher(struct agenda *agenda, int32_t old, int32_t new) {
     return __atomic_compare_exchange_n((int32_t *)&agenda->watcher, &old, new, 0, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
@@ -107,7 +108,7 @@ static _Noreturn void watch(struct page *page, long listener) {
         if (real - checked >= pause) {
             if (!is_needed(&page->agenda, own)) break;
             checked = real;
-            if (passes_by_itself(page)) pass_time(page);
+            if (passes_by_itself(page)) pass_time(page, is_stopping(page));
         }
         struct timespec timeout = to_timespec(pause);
         if (SYSTEM(ppoll, sources, SOURCES, &timeout) <= 0) continue;

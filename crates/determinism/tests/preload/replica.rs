@@ -1,12 +1,13 @@
 //! One page with its directory, and the processes that run on it.
 
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
-use std::sync::mpsc::{self, Receiver};
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
-use byzantine_determinism::{Behavior, Outbound, Page, Secret, Start};
+use byzantine_determinism::{Behavior, Outbound, Page, Secret, Start, timers};
 use byzantine_test_support::PATIENCE;
 use tempfile::TempDir;
 
@@ -33,6 +34,8 @@ pub(crate) struct Replica {
     directory: TempDir,
     page: Page,
     requests: u64,
+    /// Ends the thread that lets time pass.
+    _is_alive: Sender<()>,
 }
 
 impl Replica {
@@ -40,7 +43,11 @@ impl Replica {
         let directory = tempfile::tempdir().expect("a directory");
         byzantine_determinism::install(&directory.path().join("library.so")).expect("a library");
         let page = open(&directory.path().join("page"), behavior);
+        let (is_alive, has_ended) = mpsc::channel();
+        let socket = timers::socket(&directory.path().join("page"));
+        std::thread::spawn(move || pass_time(&socket, &has_ended));
         Self {
+            _is_alive: is_alive,
             directory,
             page,
             requests: 0,
@@ -123,6 +130,17 @@ impl Replica {
     /// The time of the latest request.
     pub(crate) fn time(&self) -> u64 {
         time_of(self.requests)
+    }
+}
+
+/// Lets time pass for an app with agreed timers, as a sidecar does while it waits for a response.
+fn pass_time(socket: &Path, has_ended: &Receiver<()>) {
+    while has_ended.recv_timeout(Duration::from_millis(2)) == Err(RecvTimeoutError::Timeout) {
+        // Most apps have no such socket.
+        let _ = UnixStream::connect(socket).and_then(|mut watcher| {
+            watcher.write_all(b"P")?;
+            watcher.read_exact(&mut [0])
+        });
     }
 }
 

@@ -289,7 +289,7 @@ impl Caller {
 
     /// Gives the app upstreams.
     pub(crate) fn set_outcalls(&mut self, outcalls: Outcalls) {
-        self.client.timers().follow_outcalls(outcalls.counter());
+        self.client.timers().follow_outcalls(outcalls.watch());
         self.outcalls = Some(outcalls);
     }
 

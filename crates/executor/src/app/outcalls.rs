@@ -107,9 +107,9 @@ impl Outcalls {
         }
     }
 
-    /// See [`Ports::counter`].
-    pub(crate) fn counter(&self) -> impl Fn() -> Option<u64> + use<> {
-        self.ports.counter()
+    /// See [`Ports::watch`].
+    pub(crate) fn watch(&self) -> impl Fn() -> bool + use<> {
+        self.ports.watch()
     }
 
     pub(crate) fn set_log(&mut self, log: OutcallLog) {

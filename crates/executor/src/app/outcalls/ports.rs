@@ -61,9 +61,8 @@ struct Shared {
     desk: Mutex<Option<mpsc::Sender<Asked>>>,
     refusals: Mutex<Refusals>,
     room: Arc<Semaphore>,
-    /// The connections that were accepted, and those of them that wait for nothing more.
-    begun: AtomicU64,
-    ended: AtomicU64,
+    /// The accepted connections that lack their response.
+    unanswered: AtomicU64,
 }
 
 enum Refusals {
@@ -103,8 +102,7 @@ impl Ports {
             desk: Mutex::default(),
             refusals: Mutex::new(Refusals::Held(Vec::new())),
             room: Arc::new(Semaphore::new(CONNECTIONS)),
-            begun: AtomicU64::new(0),
-            ended: AtomicU64::new(0),
+            unanswered: AtomicU64::new(0),
         });
         let (mut listeners, mut tasks) = (Vec::new(), Vec::new());
         let first = upstreams.iter().map(|it| (it, Ipv4Addr::LOCALHOST));
@@ -130,16 +128,15 @@ impl Ports {
         }))
     }
 
-    /// Returns a function that counts the app's outcalls, and gives `None` while one lacks its response.
-    pub(crate) fn counter(&self) -> impl Fn() -> Option<u64> + use<> {
+    /// Returns a function that tells whether an outcall of the app lacks its response.
+    pub(crate) fn watch(&self) -> impl Fn() -> bool + use<> {
         let (shared, listeners) = (Arc::clone(&self.shared), Arc::downgrade(&self.listeners));
         move || {
             let listeners = listeners.upgrade().unwrap_or_default();
             let watched = |it| PollFd::new(std::net::TcpListener::as_fd(it), PollFlags::POLLIN);
             let mut watched: Vec<_> = listeners.iter().map(watched).collect();
             let is_knocking = poll(&mut watched, PollTimeout::ZERO).is_ok_and(|ready| ready > 0);
-            let (ended, begun) = (shared.ended.load(SeqCst), shared.begun.load(SeqCst));
-            (!is_knocking && ended == begun).then_some(begun)
+            is_knocking || shared.unanswered.load(SeqCst) > 0
         }
     }
 
@@ -224,14 +221,14 @@ impl Shared {
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             };
-            self.begun.fetch_add(1, SeqCst);
+            self.unanswered.fetch_add(1, SeqCst);
             let place = Arc::clone(&self.room).acquire_owned().await;
             let (shared, upstream) = (Arc::clone(&self), upstream.clone());
             tokio::spawn(async move {
                 // After an error the app sees the connection fail.
                 let _ = shared.converse(&mut stream, &upstream).await;
                 let _ = stream.shutdown().await;
-                shared.ended.fetch_add(1, SeqCst);
+                shared.unanswered.fetch_sub(1, SeqCst);
                 let _ = timeout(LINGER, tokio::io::copy(&mut stream, &mut tokio::io::sink())).await;
                 drop(place);
             });
