@@ -1,6 +1,7 @@
 //! `cargo xtask ci`: what must pass before a change lands.
 //!
-//! The short tier runs each step's short form, and one share of the rest. `--full` runs all of it.
+//! The short tier runs each step's short form, and one share of the rest, with the debug build alone.
+//! `--full` runs all of it, with optimized programs.
 //! Searches and benchmarks are in [`crate::nightly`].
 
 use crate::Done;
@@ -22,16 +23,16 @@ const IDLE: &[&str] = &["lints", "windows", "arm64-compile", "simulations"];
 /// long tests, even beside `--test`.
 #[rustfmt::skip]
 const STEPS: &[Step] = &[
-    step("installation", 40, "cargo install --locked --path cli").lane(Side),
+    step("installation", 40, "cargo install --locked --path cli").only_in_full().lane(Side),
     // With `byz` selected, the build reuses what the installation has compiled.
     step("optimized", 20, "cargo build --locked --release --bins --package byz \
         --package byzantine-sidecar --package byzantine-adversary --package byzantine-simulator")
-        .lane(Side).needs(&["installation"]),
+        .only_in_full().lane(Side).needs(&["installation"]),
     step("test-programs", 40, "cargo test --locked --workspace --no-run --tests && \
         cargo test --locked --workspace --no-run --test acceptance --test abuse --test e2e \
         --test fixtures"),
-    step("programs", 10, "cargo xtask build").needs(&["optimized", "test-programs"]),
-    step("e2e", 55, "cargo xtask e2e").short("cargo xtask e2e --share {share}")
+    step("programs", 10, "cargo xtask build {debug}").needs(&["optimized", "test-programs"]),
+    step("e2e", 55, "cargo xtask e2e").short("cargo xtask e2e --share {share} {debug}")
         .lane(Side).needs(PROGRAMS).after(BROWSERS),
 
     step("js-client", 15, "{programs} sh clients/js/check").rotating()
@@ -46,14 +47,15 @@ const STEPS: &[Step] = &[
         --package byzantine-demos --package byzantine-e2e --package byzantine-e2e-tool \
         --package byzantine-harness --package byzantine-models --package byzantine-test-support")
         .needs(BUILT),
-    step("fixtures", 15, "cargo xtask fixtures").needs(PROGRAMS),
+    step("fixtures", 15, "cargo xtask fixtures {debug}").needs(PROGRAMS),
     step("acceptance", 40, "cargo xtask acceptance")
-        .short("cargo xtask acceptance --share {share}").needs(PROGRAMS),
+        .short("cargo xtask acceptance --share {share} {debug}").needs(PROGRAMS),
     step("commands", 15, "cargo xtask commands")
-        .short("cargo xtask commands --share {share}").needs(PROGRAMS),
-    step("demo", 5, "cargo xtask demo").needs(PROGRAMS),
+        .short("cargo xtask commands --share {share} {debug}").needs(PROGRAMS),
+    step("demo", 5, "cargo xtask demo {debug}").needs(PROGRAMS),
     step("manual", 15, "python3 -B testing/manual/run.py target/installed/bin")
-        .needs(&["installation"]),
+        .short("python3 -B testing/manual/run.py {target}/debug")
+        .needs(&["installation", "programs"]),
     step("costs", 5, "cargo test --locked --workspace --test costs -- --ignored --nocapture")
         .rotating().needs(BUILT),
     step("preload-musl", 5, "cargo test --locked --workspace --test preload -- --ignored musl::")
@@ -70,17 +72,18 @@ const STEPS: &[Step] = &[
         .needs(BUILT),
     step("launcher-go", 10, "cargo test --locked --workspace --test launcher -- \
         --ignored go:: --skip dynamic").rotating().needs(BUILT),
-    step("go-servers", 10, "cargo xtask programs --go-requests 60 go go-headers")
+    step("go-servers", 10, "cargo xtask programs --go-requests 60 go go-headers {debug}")
         .rotating().needs(PROGRAMS),
-    step("third-party-servers", 10, "cargo xtask programs fastapi-sql nginx-dav").rotating()
-        .short("cargo xtask programs nginx-dav").needs(PROGRAMS),
-    step("bench-smoke", 10, "{programs} cargo run --locked --package byzantine-benchmarks -- \
+    step("third-party-servers", 10, "cargo xtask programs fastapi-sql nginx-dav {debug}")
+        .rotating().short("cargo xtask programs nginx-dav {debug}").needs(PROGRAMS),
+    step("bench-smoke", 10, "{programs} {target}/debug/benchmark \
         throughput --smoke --output target/tmp/bench").rotating().needs(PROGRAMS),
-    step("endurance-smoke", 10, "{programs} cargo run --locked --package byzantine-benchmarks -- \
-        endurance --smoke").rotating().needs(PROGRAMS),
-    step("demo-banks", 5, "cargo xtask demo banks").rotating().needs(PROGRAMS),
-    step("demo-index", 10, "cargo xtask demo index").rotating().needs(PROGRAMS),
-    step("chaos", 15, "cargo xtask chaos --seed 12,9,54,31 --jobs 2").rotating().needs(PROGRAMS),
+    step("endurance-smoke", 10, "{programs} {target}/debug/benchmark endurance --smoke")
+        .rotating().needs(PROGRAMS),
+    step("demo-banks", 5, "cargo xtask demo banks {debug}").rotating().needs(PROGRAMS),
+    step("demo-index", 10, "cargo xtask demo index {debug}").rotating().needs(PROGRAMS),
+    step("chaos", 15, "cargo xtask chaos --seed 12,9,54,31 --jobs 2 {debug}")
+        .rotating().needs(PROGRAMS),
     step("reconciles", 10, "BYZANTINE_RECONCILES=2500 cargo test --locked --workspace \
         --test operator all_reconciles_converge").rotating().needs(BUILT),
     step("bugs-compile", 10, "cargo xtask bugs --compile").rotating().needs(BUILT),
@@ -110,10 +113,10 @@ const STEPS: &[Step] = &[
     step("arm64-compile", 50, "CARGO_TARGET_DIR={target}/lints cargo xtask arm64 compile")
         .only_in_full().lane(Idle).after(BUILT),
     step("simulations", 60, "{target}/release/sim ci --schedules 1500 --jobs 2 --minutes 50 \
-        --from {seed}").short("{target}/release/sim replay && {target}/release/sim swarm \
-        --schedules 100 --jobs 2 --from {seed}").lane(Idle).needs(&["optimized"]),
+        --from {seed}").short("{target}/debug/sim replay && {target}/debug/sim swarm \
+        --schedules 100 --jobs 2 --from {seed}").lane(Idle).needs(&["optimized", "test-programs"]),
     // It compares the speeds of clients, which even an idle compiler would disturb.
-    step("abuse", 20, "cargo xtask abuse").short("cargo xtask abuse --share {share}")
+    step("abuse", 20, "cargo xtask abuse").short("cargo xtask abuse --share {share} {debug}")
         .needs(PROGRAMS).after(IDLE),
 
     // Emulation leaves no processor time for a cluster. The first of these builds for all.

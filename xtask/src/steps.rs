@@ -21,9 +21,6 @@ pub(crate) use step::{Lane, Step, step};
 const SIM: &str = "cargo run --locked --release --package byzantine-simulator \
      --features jemalloc --";
 
-/// Gives a script the programs of `cargo xtask build`.
-const PROGRAMS: &str = "BYZANTINE_PROGRAMS=\"$(realpath {target}/programs)\"";
-
 /// Leaves the crates of the workspace that are shipped.
 const SHIPPED: &str = "--exclude byzantine-acceptance --exclude byzantine-chart \
      --exclude byzantine-benchmarks --exclude byzantine-demos --exclude byzantine-harness \
@@ -55,10 +52,17 @@ pub(crate) fn run(task: &str, table: &[Step], arguments: &[String]) -> Done {
     let steps = step::select(&table, &names).map_err(|name| {
         format!("no step is named {name:?}\n`cargo xtask {task} --full --list` lists the steps.")
     })?;
+    // An optimized build would be a quarter of the short tier's work.
+    let (debug, built) = match task {
+        "ci" if !full => ("--debug", "debug"),
+        _ => ("", "programs"),
+    };
+    let programs = format!("BYZANTINE_PROGRAMS=\"$(realpath {{target}}/{built})\"");
     let expand = |line: &str| {
         line.replace("{sim}", SIM)
             .replace("{shipped}", SHIPPED)
-            .replace("{programs}", PROGRAMS)
+            .replace("{programs}", &programs)
+            .replace("{debug}", debug)
             .replace("{seed}", &seed.to_string())
             .replace("{share}", &share.to_string())
             .replace("{target}", "\"${CARGO_TARGET_DIR:-target}\"")
@@ -103,7 +107,7 @@ fn seed() -> Result<usize, String> {
     number.map_err(|_| format!("`{tree}` names no tree"))
 }
 
-/// Panics unless names are unique, every step needs only earlier ones that every share has, and
+/// Panics unless names are unique, every step needs only earlier ones that do not rotate, and
 /// follows known ones.
 #[cfg(test)]
 pub(crate) fn assert_ordered(table: &[Step]) {
@@ -112,7 +116,7 @@ pub(crate) fn assert_ordered(table: &[Step]) {
         assert!(!is_earlier(&step.name), "{} occurs twice", step.name);
         assert!(step.needs.iter().all(is_earlier), "{}", step.name);
         let mut needed = table.iter().filter(|it| step.needs.contains(&it.name));
-        assert!(needed.all(Step::is_in_every_share), "{}", step.name);
+        assert!(needed.all(Step::is_alike_in_all_shares), "{}", step.name);
         let is_known = |name: &&str| table.iter().any(|it| it.name == *name);
         assert!(step.after.iter().all(is_known), "{}", step.name);
     }

@@ -70,9 +70,8 @@ fn blocked(step: &Step, ended: &[Outcome]) -> Option<Verdict> {
 
 fn may_start(step: &Step, steps: &[Step], running: &[Process], ended: &[Outcome]) -> bool {
     let has_ended = |name: &&str| ended.iter().any(|it| it.name == *name);
-    let mut before = steps.iter().filter(|it| step.after.contains(&it.name));
-    step.needs.iter().all(has_ended)
-        && before.all(|it| has_ended(&it.name))
+    let is_before = |it: &&Step| step.after.contains(&it.name) || step.needs.contains(&it.name);
+    steps.iter().filter(is_before).all(|it| has_ended(&it.name))
         && running.iter().all(|it| it.lane() != step.lane)
 }
 

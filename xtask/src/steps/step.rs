@@ -15,7 +15,7 @@ pub(crate) struct Step {
     rotates: bool,
     pub(super) limit: Duration,
     pub(super) lane: Lane,
-    /// Earlier steps that must pass first.
+    /// Earlier steps that must pass first, if the tier has them.
     pub(super) needs: &'static [&'static str],
     /// Steps that must end first if they are part of the run, whatever their result.
     pub(super) after: &'static [&'static str],
@@ -86,8 +86,8 @@ impl Step {
     }
 
     #[cfg(test)]
-    pub(super) const fn is_in_every_share(&self) -> bool {
-        self.short.is_some()
+    pub(super) const fn is_alike_in_all_shares(&self) -> bool {
+        self.short.is_some() || !self.rotates
     }
 
     #[cfg(test)]
