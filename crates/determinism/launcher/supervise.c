@@ -20,6 +20,7 @@
 
 enum { RETRY_MS = 50, GRACE_MS = 10000, KILL_AGAIN_MS = 20, COMPLAIN_MS = 30000, FOREVER = -1 };
 enum { MAX_GRACE_MS = 100000000 };
+enum { WATCHERS_MS = 1000 };
 enum { HOLD_MS = 20000 }; // a stopping sidecar leaves, or stops the app, after 18 s
 enum { START = 'S', TERMINATE = 'T', NOTHING = -1, CLOSED = -2 };
 enum { LOCKS = 'L', PAUSE = 'P', RESUME = 'C' }; // for readers
@@ -60,6 +61,16 @@ static int reap(struct supervisor *self) {
         self->code = code;
     }
     return id == 0;
+}
+
+/// Whether all processes have ended in order. The watchers of the library end just after the app.
+static int have_all_ended(struct supervisor *self) {
+    const struct timespec pause = {0, 1000000};
+    for (int waited = 0; reap(self); waited++) {
+        if (self->failure || waited == WATCHERS_MS) return 0;
+        SYSTEM(nanosleep, &pause, NULL);
+    }
+    return !self->failure;
 }
 
 static void disconnect(struct supervisor *self) {
@@ -212,7 +223,7 @@ static int watch(struct supervisor *self) {
         // A sidecar that names no grace period is of an earlier release, and knows no other reply.
         if (!grace_ms) reply = DONE;
     } else if (!was_stopped && !self->is_reader) {
-        reply = !reap(self) && !self->failure ? ENDED : self->is_ending ? SIGNALED : 0;
+        reply = have_all_ended(self) ? ENDED : self->is_ending ? SIGNALED : 0;
     }
     // A SIGKILL from elsewhere, such as the OOM killer, may have left the app's files incomplete.
     if (!self->app && self->was_killed) reply = 0;

@@ -15,6 +15,9 @@ use serde::{Deserialize, Serialize};
 
 use super::process::{is_orderly, was_killed};
 
+/// How long after the app's first process the watchers of the preloaded library may end.
+const WATCHERS_END: Duration = Duration::from_secs(1);
+
 /// How long an app may take for the write that it has when `byz run` is killed. It gets no other.
 const LAST_WRITE: Duration = Duration::from_secs(1);
 
@@ -61,7 +64,8 @@ impl Saving {
     /// ends in order between two writes, with all its processes, has got one.
     pub(super) fn note_exit(&self, status: &io::Result<ExitStatus>) {
         if let Some(record) = StopRecord::begin(&self.ledger).filter(|it| !it.is_writing())
-            && has_saved(status, Instant::now())
+            && status.as_ref().is_ok_and(|it| is_orderly(*it))
+            && has_saved(status, Instant::now() + WATCHERS_END)
         {
             record.finish(true);
         }
