@@ -7,12 +7,33 @@ use std::path::{Path, PathBuf};
 
 use crate::page::AGENDA;
 
-/// What is wrong with an app whose timer has overrun, as a clause in lower case.
-pub const OVERRUN: &str = "a timer of the app has started work that did not end within \
-    `app.timeout`. That work now runs beside requests, so replicas can differ";
+/// What a timer has done wrong, and what to do about it. Both are clauses in lower case.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Trouble {
+    /// What has happened.
+    pub problem: &'static str,
+    /// The next step.
+    pub advice: &'static str,
+}
 
-/// What to do then, as a clause in lower case.
-pub const IF_OVERRUN: &str = "let each run of a timer end sooner, or raise the timeout";
+/// In the order of `enum trouble`, after its first value.
+const TROUBLES: [Trouble; 2] = [
+    Trouble {
+        problem: "a timer of the app has started work that did not end within `app.timeout`. That \
+            work now runs beside requests, so replicas can differ",
+        advice: "let each run of a timer end sooner, or raise the timeout",
+    },
+    Trouble {
+        problem: "the app has ended while one of its timers ran, and would in every replay",
+        advice: "find the cause in the app's log, and correct the app",
+    },
+];
+
+impl std::fmt::Display for Trouble {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "{}: {}", self.problem, self.advice)
+    }
+}
 
 /// The size of `struct agenda`.
 pub(crate) const AGENDA_BYTES: u64 = 526_424;
@@ -44,9 +65,11 @@ impl Agenda {
         self.0[..4] != [0; 4]
     }
 
-    /// Whether the work of a timer has outlasted `app.timeout` since the app's start.
-    pub const fn has_overrun(self) -> bool {
-        self.0[4] != 0
+    /// The latest since the app's start.
+    pub fn trouble(self) -> Option<Trouble> {
+        TROUBLES
+            .get(usize::from(self.0[4]).checked_sub(1)?)
+            .copied()
     }
 
     /// Whether a timer that is not agreed has fired between calls.

@@ -360,7 +360,8 @@ impl Replayer {
         let survives = app
             .client()
             .survives(app.instances(), replay.instance, pause);
-        if !survives.await {
+        // A timer that the call has set may end the app.
+        if !app.client().timers().during(survives).await {
             return Err(CallFailure::InstanceChanged.into());
         }
         if end == End::Hang && app.prober().hangs().await {

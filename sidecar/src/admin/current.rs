@@ -9,7 +9,7 @@ use byzantine_base::telemetry::status::{
 };
 use byzantine_base::telemetry::unix_milliseconds;
 use byzantine_behavior::adopted;
-use byzantine_determinism::timers::{Agenda, IF_OVERRUN, OVERRUN};
+use byzantine_determinism::timers::Agenda;
 use byzantine_determinism::workers;
 use byzantine_proof::Chain;
 use byzantine_status::{BehaviorAdoption, CallingStatus, Cause, LedgerStatus};
@@ -166,9 +166,8 @@ impl ConfiguredAdmin {
             let text = format!("{}: {}", workers::PROBLEM, workers::ADVICE);
             status.warnings.push(text);
         }
-        if page.is_some_and(|it| Agenda::at(it).has_overrun()) {
-            status.warnings.push(format!("{OVERRUN}: {IF_OVERRUN}"));
-        }
+        let trouble = page.and_then(|it| Agenda::at(it).trouble());
+        status.warnings.extend(trouble.map(|it| it.to_string()));
         status
     }
 }

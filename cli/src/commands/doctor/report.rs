@@ -388,7 +388,7 @@ impl Report {
         let written = idle.written.iter();
         let new = written.filter(|&path| !reported.contains(&&Activity::Wrote(path.clone())));
         self.warnings.extend(new.map(|path| Warning::timer(path)));
-        (self.warnings).extend(idle.has_overrun.then(Warning::endless_timer));
+        (self.warnings).extend(idle.trouble.map(Warning::failing_timer));
         self.idle = Some(idle.changes.clone());
     }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use byzantine_determinism::Destination;
-use byzantine_determinism::timers::{IF_OVERRUN, OVERRUN};
+use byzantine_determinism::timers::Trouble;
 use byzantine_determinism::{reader, workers};
 use byzantine_host::app::refusals::Refusal;
 use byzantine_status::FileCause;
@@ -161,8 +161,8 @@ impl Warning {
         Self::new("timer", message, NO_TIMERS).about(path)
     }
 
-    pub(super) fn endless_timer() -> Self {
-        Self::new("endless-timer", OVERRUN.to_owned(), IF_OVERRUN)
+    pub(super) fn failing_timer(trouble: Trouble) -> Self {
+        Self::new("failing-timer", trouble.problem.to_owned(), trouble.advice)
     }
 
     pub(super) fn late_work(exchange: &Exchange, activity: &Activity) -> Self {

@@ -36,9 +36,9 @@ const PASS_IF_DOWN: u8 = b'D';
 /// Added to the pause in the reply to `PASS` if a timer has fired.
 const HAS_FIRED: u8 = 0x80;
 
-/// The reply to a step that a timer's outcall has suspended, and to one that has reached its limit.
+/// The reply to a step that a timer's outcall has suspended, and to one that has gone wrong.
 const AWAITS_OUTCALL: u8 = 1;
-const OVERRAN: u8 = 2;
+const IN_TROUBLE: u8 = 2;
 
 /// Whether the app waits for the response to an outcall.
 type IsCalling = Box<dyn Fn() -> bool + Send + Sync>;
@@ -90,8 +90,8 @@ impl AppTimers {
         }
     }
 
-    /// Puts the moment that was announced last in force, and fires timers. Returns whether their
-    /// work has ended within `app.timeout`.
+    /// Puts the moment that was announced last in force, and fires timers. Returns false if the
+    /// app's agenda has a trouble to report.
     ///
     /// # Errors
     /// The process that fires them has ended, usually with the app.
@@ -102,7 +102,7 @@ impl AppTimers {
         loop {
             let reply = shared.command(step as u8).await?;
             if reply != AWAITS_OUTCALL {
-                return Ok(reply != OVERRAN);
+                return Ok(reply != IN_TROUBLE);
             }
             let limit = Instant::now() + OUTCALL_LIMIT;
             while shared.is_calling() && Instant::now() < limit {

@@ -31,11 +31,14 @@ struct member {
     _Atomic uint8_t role, is_stopping;
 };
 
+/// The work of a timer has outlasted `app.timeout`, or has ended the server.
+enum trouble { NO_TROUBLE, OVERRUN, CRASH };
+
 enum { TIMERS = 8192, MEMBERS = 256 };
 
 struct agenda {
     _Atomic int32_t watcher;         // its process ID; 0 if the app has no agreed timers
-    _Atomic uint8_t has_overrun;     // the work of a timer has outlasted `app.timeout`
+    _Atomic uint8_t trouble;         // the latest of a step
     _Atomic uint8_t has_real_timers; // a timer that is not on the agenda has fired between calls
     _Atomic uint8_t is_crowded;      // the last step has ended beside a running thread
     _Atomic uint8_t is_stepping;

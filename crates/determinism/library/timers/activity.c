@@ -227,6 +227,12 @@ static int is_alive(int32_t process) {
     return take_number(&fields) > 1;
 }
 
+int has_server_ended(struct agenda *agenda) {
+    for (struct member *member = agenda->members; member < agenda->members + MEMBERS; member++)
+        if (member->role == SERVER && !is_alive(member->process)) return 1;
+    return 0;
+}
+
 int has_members(struct agenda *agenda) {
     int any = 0;
     for (struct member *member = agenda->members; member < agenda->members + MEMBERS; member++)

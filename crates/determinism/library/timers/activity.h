@@ -23,5 +23,8 @@ void excuse_running(struct agenda *agenda);
 /// Whether the last look has met a running thread with an excuse.
 int has_excused(void);
 
+/// Whether a member that has accepted connections has ended.
+int has_server_ended(struct agenda *agenda);
+
 /// Removes the members that have ended, and returns whether any is left.
 int has_members(struct agenda *agenda);

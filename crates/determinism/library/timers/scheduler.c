@@ -105,7 +105,7 @@ static struct step {
     int64_t last_early, end;    // the latest time of an early round, and that of the last round
     int64_t limit;              // a real time
     uint32_t outcalls;          // those that the sidecar has been told of
-    int has_overrun;
+    int has_fired, has_overrun;
 } current;
 
 static int overruns_in_a_row;
@@ -189,17 +189,19 @@ enum step_result step(struct page *page, enum step_kind kind) {
             return current.outcalls = agenda->outcalls, AWAITS_OUTCALL;
         if (!(timer = next_timer(page, kind))) break;
         fire(agenda, timer);
+        current.has_fired = 1;
         await_work(agenda);
     }
     // The clock may have been ahead of the step from its beginning.
     move_clock(agenda, current.end);
     agenda->is_stepping = 0;
     overruns_in_a_row = current.has_overrun ? overruns_in_a_row + 1 : 0;
-    agenda->has_overrun |= current.has_overrun;
+    enum trouble trouble = current.has_fired && has_server_ended(agenda) ? CRASH : current.has_overrun ? OVERRUN : NO_TROUBLE;
+    if (trouble) agenda->trouble = trouble;
     agenda->is_crowded = has_excused();
     agenda->stepped = current.ms;
     stretch = (struct stretch){0};
-    return current.has_overrun ? OVERRAN : STEPPED;
+    return trouble ? IN_TROUBLE : STEPPED;
 }
 
 int await_idleness(struct agenda *agenda) { return settle(agenda, BACKGROUND_WORK, real_now() + GAP / 2); }

@@ -4,7 +4,7 @@
 
 /// How a step has ended. After AWAITS_OUTCALL, the sidecar answers the outcall and repeats its command.
 /// `app_timers.rs` has the same values.
-enum step_result { STEPPED, AWAITS_OUTCALL, OVERRAN };
+enum step_result { STEPPED, AWAITS_OUTCALL, IN_TROUBLE };
 
 /// What follows a step. These are also the commands for it. All but the first also fire the timers that are a
 /// few ms away.

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use byzantine_base::runtime::app_timers::Step;
-use byzantine_determinism::timers::{IF_OVERRUN, OVERRUN};
 
 use super::client::AppClient;
 use crate::determinism::{Inputs, Moment, Occasion};
@@ -26,7 +25,12 @@ pub(super) async fn fire(
     inputs.enter(&inputs.timers_before(moment), occasion);
     match tokio::time::timeout(timeout + GRACE, client.timers().step(step)).await {
         Ok(Ok(true)) => {}
-        Ok(Ok(false)) | Err(_) => tracing::warn!("{OVERRUN}: {IF_OVERRUN}"),
+        Ok(Ok(false)) => {
+            if let Some(trouble) = inputs.agenda().trouble() {
+                tracing::warn!("{trouble}");
+            }
+        }
+        Err(_) => tracing::warn!("the app's process `byz-timers` does not reply; restart the app"),
         Ok(Err(error)) => tracing::warn!(
             %error,
             "cannot fire the app's timers, because its process `byz-timers` has ended; restart the \

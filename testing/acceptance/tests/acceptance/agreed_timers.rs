@@ -214,8 +214,16 @@ fn the_doctor_meets_an_hourly_timer_without_waiting() {
     assert_eq!(fine.code, Some(0), "{fine:#?}");
     let differs = doctor("seen = process.cpuUsage().user");
     assert!(differs.output.contains("agreed-timer"), "{differs:#?}");
-    let endless = doctor("while (seen >= 0);");
-    assert!(endless.output.contains("endless-timer"), "{endless:#?}");
+    for (job, what) in [
+        ("while (seen >= 0);", "did not end"),
+        ("throw 1", "has ended"),
+    ] {
+        let ran = doctor(job);
+        assert!(
+            ran.output.contains("failing-timer") && ran.output.contains(what),
+            "{ran:#?}"
+        );
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use byzantine_determinism::timers::Trouble;
 use byzantine_host::project::ProjectCopy;
 
 use super::logs::is_log;
@@ -17,13 +18,12 @@ use crate::error::CliError;
 const STEP: Duration = Duration::from_hours(24);
 
 /// The effects of an idle period.
-#[derive(Default)]
 pub(crate) struct IdlePeriod {
     pub(crate) changes: Vec<Problem>,
     /// The files other than logs that the app wrote meanwhile.
     pub(crate) written: Vec<PathBuf>,
-    /// Whether the work of an agreed timer has outlasted the timeout.
-    pub(crate) has_overrun: bool,
+    /// What an agreed timer has done wrong.
+    pub(crate) trouble: Option<Trouble>,
 }
 
 /// Leaves an instance idle between two rounds. `expected` are the outcomes of a trial without an
@@ -45,7 +45,7 @@ pub(crate) async fn examine(
     Ok(IdlePeriod {
         changes,
         written,
-        has_overrun: false,
+        trouble: None,
     })
 }
 
@@ -55,29 +55,27 @@ async fn examine_agreed(
     copy: &ProjectCopy,
     first: Instance<'_>,
 ) -> Result<IdlePeriod, CliError> {
-    let (ours, has_overrun) = after_step(first).await?;
-    if has_overrun {
-        return Ok(IdlePeriod {
-            has_overrun,
-            ..IdlePeriod::default()
-        });
+    let (mut changes, written) = (Vec::new(), Vec::new());
+    let (ours, trouble) = after_step(first).await?;
+    if trouble.is_none() {
+        let (theirs, _) = after_step(begin(settings, copy).await?).await?;
+        let comparison = &settings.comparison;
+        changes = comparison.problems(Kind::AgreedTimer, &sequel(settings), [&ours, &theirs]);
     }
-    let (theirs, has_overrun) = after_step(begin(settings, copy).await?).await?;
-    let comparison = &settings.comparison;
-    let changes = comparison.problems(Kind::AgreedTimer, &sequel(settings), [&ours, &theirs]);
     Ok(IdlePeriod {
         changes,
-        written: Vec::new(),
-        has_overrun,
+        written,
+        trouble,
     })
 }
 
-async fn after_step(mut instance: Instance<'_>) -> Result<(Vec<Outcome>, bool), CliError> {
+async fn after_step(
+    mut instance: Instance<'_>,
+) -> Result<(Vec<Outcome>, Option<Trouble>), CliError> {
     instance.step(STEP).await;
-    let has_overrun = instance.agenda().has_overrun();
-    if has_overrun {
+    if let Some(trouble) = instance.agenda().trouble() {
         instance.kill().await;
-        return Ok((Vec::new(), true));
+        return Ok((Vec::new(), Some(trouble)));
     }
-    Ok((finish(instance).await?, false))
+    Ok((finish(instance).await?, None))
 }
