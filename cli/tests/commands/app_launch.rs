@@ -54,14 +54,14 @@ fn take_starts(project: &Project, command: &str) -> String {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn every_command_starts_an_app_as_recorded() {
     check_starts_of_version(LATEST, include_str!("app_launch.txt"));
 }
 
 /// Old data: a replay needs the environment of the first run.
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn every_command_starts_an_app_of_version_7_as_it_always_has() {
     check_starts_of_version(7, include_str!("app_launch_7.txt"));
 }
@@ -108,7 +108,7 @@ fn check_starts_of_version(behavior: u32, expected: &str) {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn what_a_python_app_prints_is_shown_at_once_and_a_reference_is_named() {
     let project = Project::new();
     let app = format!("print('a printed line')\n{}", include_str!("app.py"));

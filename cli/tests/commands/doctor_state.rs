@@ -34,14 +34,14 @@ fn diagnose(options: &str, paths: &[&str], script: &str) -> Vec<String> {
 const APP: &str = "exec python3 app.py";
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_stateless_app_has_its_own_clock_and_gets_no_replay() {
     let found = diagnose("--state none", &["/", "/clock", "/memory"], APP);
     assert_eq!(found, ["difference GET /clock", "restart GET /memory"]);
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_durable_app_keeps_its_files_but_not_its_memory() {
     let found = diagnose(
         "--state durable --determinism provided",
@@ -52,7 +52,7 @@ fn a_durable_app_keeps_its_files_but_not_its_memory() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_directory_app_is_replayed_and_must_stop_cleanly() {
     let paths = ["/clock", "/file"];
     assert_eq!(diagnose("--state directory", &paths, APP), [""; 0]);
@@ -64,7 +64,7 @@ fn a_directory_app_is_replayed_and_must_stop_cleanly() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn an_app_with_its_own_determinism_need_not_run_with_the_library() {
     let script = format!("test -z \"$LD_PRELOAD\" && {APP}");
     assert_eq!(diagnose("--determinism own", &["/"], &script), [""; 0]);

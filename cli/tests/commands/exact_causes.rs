@@ -71,7 +71,7 @@ impl Service {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn the_doctor_names_a_migration_beside_a_thread_and_its_advice_works() {
     let project = project();
     assert_eq!(warnings(&project, "migration"), ["address-order notes.db"]);
@@ -84,7 +84,7 @@ fn the_doctor_names_a_migration_beside_a_thread_and_its_advice_works() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_service_names_a_migration_beside_a_thread_and_its_advice_loses_nothing() {
     let service = Service::start(project(), "migration");
     let error = service.check(SNAPSHOT, 1);
@@ -101,7 +101,7 @@ fn a_service_names_a_migration_beside_a_thread_and_its_advice_loses_nothing() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn other_differences_of_an_app_with_a_thread_are_not_blamed_on_it() {
     let project = project();
     let expected = ["file-order names.txt", "threaded-start notes.db"];
@@ -116,7 +116,7 @@ fn other_differences_of_an_app_with_a_thread_are_not_blamed_on_it() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_modification_time_is_harmless_and_the_order_of_a_response_is_named() {
     let project = project();
     assert_eq!(warnings(&project, "time"), ["file-time saved.txt"]);

@@ -20,7 +20,7 @@ fn stored(project: &Project, name: &str) -> Value {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn only_an_existing_service_runs_with_earlier_forms() {
     let (project, port) = (Project::new(), free_ports());
     let settings = || {
@@ -84,7 +84,7 @@ fn only_an_existing_service_runs_with_earlier_forms() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn own_ports_last_until_they_are_turned_off() {
     let (project, port) = (Project::new(), free_ports());
     project.write("project/start.sh", "echo port=$PORT.; exec python3 app.py");
@@ -116,7 +116,7 @@ fn a_variable_that_a_flag_has_replaced_is_refused() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_run_that_forgets_the_name_warns_of_a_second_service() {
     let (project, port) = (Project::new(), free_ports());
     let warns = |options: &str| {

@@ -51,7 +51,7 @@ fn the_status_of_a_resource_forges_no_line() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn the_files_and_responses_of_an_app_forge_no_line() {
     let (project, port) = (Project::new(), free_ports());
     project.write("project/app.py", APP);

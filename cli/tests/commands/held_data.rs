@@ -39,7 +39,7 @@ fn the_oldest_copy_of_any_replica_counts_and_gaps_are_named() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_directory_service_dates_its_base_its_bodies_and_its_snapshot() {
     let (project, port) = (Project::new(), free_ports());
     let options = "--faults 0 --state directory --crash-safe";

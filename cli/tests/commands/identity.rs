@@ -80,7 +80,7 @@ impl Service {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn the_process_id_is_equal_and_the_pid_file_names_the_real_one() {
     let service = Service::new("");
     let run = service.run("");
@@ -113,7 +113,7 @@ mkdir untouched/__pycache__; test $BYZANTINE_REPLICA != 0 || touch quiet/brief; 
 const SHOW_HOME: &str = "cd; grep -rs . .cache/app edited created gone kept remade | sort";
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn changes_to_the_home_directory_are_private_and_survive_in_a_snapshot() {
     let service = Service::new("");
     let project = &service.project;
@@ -163,7 +163,7 @@ fn assert_refuses_a_shared_home(mut run: Command) {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_replay_begins_with_the_users_home_directory_also_without_a_project() {
     let service = Service::new("");
     let script = format!(
@@ -211,7 +211,7 @@ fn output(mut guard: Child) -> String {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_user_without_privileges_gets_the_same_and_can_remove_the_files() {
     let root = Project::new();
     let script =
@@ -254,7 +254,7 @@ fn a_user_without_privileges_is_confined_too() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn an_app_shares_no_system_v_objects() {
     let root = Project::new();
     let inside = output(guard_at_home(&root.root, "readlink /proc/self/ns/ipc"));
@@ -266,7 +266,7 @@ fn an_app_shares_no_system_v_objects() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn an_app_waits_for_the_last_one_that_had_its_home_directory() {
     let root = Project::new();
     let earlier = guard_at_home(&root.root, "touch begun; sleep 1; echo saved > home/a");
@@ -281,7 +281,7 @@ touch started; while :; do sleep 1 & wait; done' < /dev/null > /dev/null 2>&1 &
 until rm started 2> /dev/null; do sleep 0.05; done"#;
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_daemon_saves_before_a_snapshot_is_taken() {
     let service = Service::new(DAEMON);
     let _run = service.run(DIRECTORY);
@@ -290,7 +290,7 @@ fn a_daemon_saves_before_a_snapshot_is_taken() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn the_daemon_of_a_durable_app_saves_when_the_app_ends() {
     let directory = tempfile::tempdir().unwrap();
     let mut guard = Command::new(program())
@@ -316,7 +316,7 @@ fn the_daemon_of_a_durable_app_saves_when_the_app_ends() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn the_doctor_names_a_file_in_the_home_directory() {
     let service = Service::new("");
     let mut doctor = service.command("doctor --pause=0s --idle=0s --output=json");

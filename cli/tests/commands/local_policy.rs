@@ -56,7 +56,7 @@ fn a_policy_in_the_environment_is_not_replaced() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_running_service_is_called_without_options() {
     let (project, port) = (Project::new(), free_ports());
     let line = format!("run --faults 0 --port {port} -- python3 -S app.py");

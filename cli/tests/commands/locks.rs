@@ -29,7 +29,7 @@ int flock(int file, int operation) {
 "#;
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_surviving_app_is_ended_with_the_locks_of_nfs_and_when_the_test_of_a_lock_fails() {
     let (project, port) = (Project::new(), free_ports());
     project.write("flock.c", FLOCK);

@@ -86,7 +86,7 @@ impl Drop for Running {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_service_keeps_serving_and_a_change_is_finished() {
     let (project, port) = (Project::new(), free_ports());
     let mut run = project.command(&format!(

@@ -11,22 +11,13 @@ from pathlib import Path
 
 NOTES = Path("notes")
 TOKEN = secrets.token_hex(16)
-memory = {"draft": "none", "order": "none"}
-last_response = {"time": 0.0}
+memory = {"draft": "none"}
 lines: list[str] = []
 
 
 def append(path: Path, line: str) -> None:
     with path.open("a") as file:
         file.write(line + "\n")
-
-
-class Server(HTTPServer):
-    def service_actions(self) -> None:
-        """Like a scheduler, it checks the clock whenever its timer fires."""
-        if memory["order"] == "open" and time.time() > last_response["time"] + 1.5:
-            memory["order"] = "settled"
-            append(Path("settled"), "order")
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -43,8 +34,6 @@ class Handler(BaseHTTPRequestHandler):
             lines.append(str(random.random()))
         elif self.path == "/draft":
             memory["draft"] = "saved"
-        elif self.path == "/order" and memory["order"] == "none":
-            memory["order"] = "open"
         self.respond(200, TOKEN if self.path == "/login" else "ok")
 
     def create_index(self) -> int:
@@ -70,7 +59,6 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(200, memory.get(self.path[1:], "ok"))
 
     def respond(self, status: int, text: str) -> None:
-        last_response["time"] = time.time()
         if "LOG" in os.environ:
             append(Path("app.log"), os.environ["BYZANTINE_REPLICA"])
         self.send_response(status)
@@ -81,4 +69,4 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(text.encode())
 
 
-Server(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()
+HTTPServer(("127.0.0.1", int(os.environ["PORT"])), Handler).serve_forever()

@@ -85,19 +85,19 @@ fn concurrent_requests_and_their_replay_are_marked(options: &str) {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn the_output_of_a_directory_app_is_marked() {
     concurrent_requests_and_their_replay_are_marked("--state directory --crash-safe");
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn the_output_of_an_app_with_its_own_determinism_is_marked() {
     concurrent_requests_and_their_replay_are_marked("--state memory --determinism own");
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_read_on_a_reader_is_no_replay_and_a_health_check_no_request() {
     let service = Service::new();
     let _run = service.run("--state directory --crash-safe --readers 1 --health-path /health");

@@ -111,7 +111,7 @@ fn unprivileged(byz: &Command) -> Command {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_reader_sees_every_write_and_can_change_nothing() {
     for has_privileges in [true, false] {
         let service = Service::new(SERVE);
@@ -135,7 +135,7 @@ fn a_reader_sees_every_write_and_can_change_nothing() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn readers_work_without_the_library_a_shared_port_or_a_mounted_project() {
     // An app is refused unless one of its processes binds a socket with the library.
     let bypassing = r#"python3 -Sc 'import socket; socket.socket().bind(("", 0))'; exec env -u LD_PRELOAD python3 -S shell.py"#;
@@ -152,7 +152,7 @@ fn readers_work_without_the_library_a_shared_port_or_a_mounted_project() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_server_that_cannot_reuse_an_address_gets_its_port() {
     let mut service = Service::new(SERVE);
     // A connection of an earlier test may linger on the app's port, and would keep this server out.
@@ -172,7 +172,7 @@ fn a_server_that_cannot_reuse_an_address_gets_its_port() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_reader_that_cannot_start_is_reported_once_and_the_advice_works() {
     let service = Service::new(&format!("set -e; echo started >> starts; {SERVE}"));
     let run = service.run(READERS);
@@ -191,7 +191,7 @@ fn a_reader_that_cannot_start_is_reported_once_and_the_advice_works() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_restart_keeps_the_readers_and_can_change_only_their_number() {
     let service = Service::new(SERVE);
     drop(service.run(&format!("{READERS} --read-only-path !/logout")));

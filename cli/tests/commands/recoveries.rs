@@ -40,7 +40,7 @@ fn serve_under_nohup(project: &Project, port: u16) {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn bad_inputs_of_a_recovery_are_named_and_a_client_accepts_it_by_name() {
     let (project, port) = (Project::new(), free_ports());
     serve_under_nohup(&project, port);

@@ -26,7 +26,7 @@ fn assert_refused(project: &Project, options: &str, words: &str) {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_restart_keeps_what_is_recorded_and_nothing_else() {
     let (project, port) = (Project::new(), free_ports());
     drop(project.run(&format!("--port {port} {FIXED} {CHANGEABLE} {APP}")));
@@ -66,7 +66,7 @@ fn a_restart_keeps_what_is_recorded_and_nothing_else() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn read_paths_last_until_they_are_changed() {
     let (project, port) = (Project::new(), free_ports());
     let paths_after = |options: &str| {
@@ -79,7 +79,7 @@ fn read_paths_last_until_they_are_changed() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn history_and_its_archive_last_until_they_are_changed() {
     let (project, port) = (Project::new(), free_ports());
     let ledger_after = |options: &str| {
@@ -119,7 +119,7 @@ fn history_and_its_archive_last_until_they_are_changed() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_manifest_that_ends_a_bounded_history_gets_a_warning() {
     let (project, port) = (Project::new(), free_ports());
     project.write(
@@ -138,7 +138,7 @@ fn a_manifest_that_ends_a_bounded_history_gets_a_warning() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_restart_without_its_manifest_is_not_advised_to_prune_without_an_archive() {
     let (project, port) = (Project::new(), free_ports());
     project.write(
@@ -154,7 +154,7 @@ fn a_restart_without_its_manifest_is_not_advised_to_prune_without_an_archive() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn only_one_copy_of_a_service_writes_to_an_archive() {
     let (project, port) = (Project::new(), free_ports());
     let bounded = format!("--port {port} --faults 0 --history bounded");
@@ -185,7 +185,7 @@ fn only_one_copy_of_a_service_writes_to_an_archive() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_restarted_service_says_why_it_does_not_prune_and_when_its_disk_is_full() {
     let (project, port) = (Project::new(), free_ports());
     let options = format!("--port {port} --faults 0 --state none");
@@ -225,7 +225,7 @@ fn a_restarted_service_says_why_it_does_not_prune_and_when_its_disk_is_full() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn the_service_of_a_manifest_takes_nothing_from_its_record() {
     for fields in [
         "app: {image: local, env: [{name: MODE, value: live}]}",
@@ -255,7 +255,7 @@ fn assert_needs_manifest(fields: &str) {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn settings_that_no_switch_can_give_are_refused_before_anything_starts() {
     let (project, port) = (Project::new(), free_ports());
     let first = format!("--port {port} --faults 0 --secret-generation 2 {APP}");

@@ -34,7 +34,7 @@ fn ports_seen(script: &str) -> (usize, [bool; 2]) {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn apps_share_a_port_or_fall_back_to_their_own() {
     assert_eq!(ports_seen("exec python3 app.py"), (1, [false; 2]));
     // An app is refused unless one of its processes binds a socket with the library.

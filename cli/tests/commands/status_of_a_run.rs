@@ -28,7 +28,7 @@ fn sidecar_of(run: &Run, replica: usize) -> Pid {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn the_advised_command_replaces_a_replica_whose_directory_is_gone() {
     let project = Project::new();
     let run = project.run(&format!("--port {} -- {APP}", free_ports()));
@@ -62,7 +62,7 @@ fn the_advised_command_replaces_a_replica_whose_directory_is_gone() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_tick_that_the_app_refuses_is_reported() {
     let project = Project::new();
     let mut command = project.command(&format!("run --data ../data --port {}", free_ports()));

@@ -6,9 +6,9 @@ argument names. A POST to /time only returns the time of the saved file.
 
 import os
 import signal
+import subprocess
 import sys
 import threading
-import time
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
@@ -19,7 +19,8 @@ COUNTS = {"GET": 0, "POST": int(SAVED.read_text()) if SAVED.exists() else 0}
 
 def save() -> None:
     while COUNTS["GET"] <= REPLICA:
-        time.sleep(0.1)
+        # Another program's sleep has its real length, unlike an agreed timer.
+        subprocess.run(["sleep", "0.1"])
     SAVED.write_text(str(COUNTS["POST"]))
     Path(sys.argv[1], str(REPLICA)).touch()
 

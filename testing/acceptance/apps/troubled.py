@@ -4,6 +4,7 @@ Standard library only. The argument is a directory outside the app's own.
 """
 
 import os
+import subprocess
 import sys
 import threading
 import time
@@ -30,7 +31,8 @@ def append(path: Path) -> None:
 
 
 def later(work: Callable[[], object]) -> None:
-    threading.Timer(0.25, work).start()
+    """Another program's sleep has its real length, unlike a timer."""
+    threading.Thread(target=lambda: (subprocess.run(["sleep", "0.25"]), work())).start()
 
 
 class Troubled(BaseHTTPRequestHandler):

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import subprocess
 import sys
 import threading
 import time
@@ -26,6 +27,12 @@ def identifier() -> str:
     return identifiers.pop()
 
 
+def load() -> None:
+    """Another program's sleep has its real length, unlike a timer."""
+    subprocess.run(["sleep", "0.5"])
+    loaded.set()
+
+
 class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["Content-Length"]))
@@ -37,7 +44,7 @@ class Handler(BaseHTTPRequestHandler):
             with NOTES.open("a") as file:
                 file.write(note + "\n")
             if FLAW == "load" and calls[self.path] > 8:
-                Path("merged").write_text(str(time.monotonic()))
+                Path("merged").write_text(str(time.process_time_ns()))
             self.respond(201, f"{note} {calls[self.path] if FLAW == 'counting' else ''}")
         elif self.path in ("/search", "/token"):
             self.respond(200, REPLICA if calls[self.path] == 2 else "found")
@@ -80,8 +87,8 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(200, "up" + " a second" * int(time.time() - STARTED))
         elif self.path.startswith("/issued/"):
             self.respond(200 if 0 <= time.time() - int(self.path[8:]) < 43200 else 401, "")
-        elif self.path == "/monotonic":
-            self.respond(200, str(time.monotonic()))
+        elif self.path == "/processor":
+            self.respond(200, str(time.process_time_ns()))
         elif self.path == "/hang":
             threading.Event().wait()
         elif self.path == "/byz-doctor-missing":
@@ -99,7 +106,7 @@ class Handler(BaseHTTPRequestHandler):
     def respond(self, status: int, text: str) -> None:
         if FLAW == "warm-up" and not loaded.is_set():
             # It is loaded some time after it was first asked, however slow the machine is.
-            threading.Timer(0.5, loaded.set).start()
+            threading.Thread(target=load).start()
             status, text = 503, "starting"
         self.send_response(status)
         if FLAW == "request-id" and status != 404:

@@ -20,7 +20,7 @@ secrets.token_hex = lambda _: f'0{draw():016x}'
 import notes";
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn the_processors_instruction_is_named_only_where_it_explains_a_difference() {
     let project = project();
     project.write("project/draw.c", LIBRARY);

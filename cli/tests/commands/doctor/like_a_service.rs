@@ -45,7 +45,7 @@ fn assert_says(report: &Value, pointer: &str, text: &str) {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn errors_a_head_and_concurrent_clients_are_added() {
     for (flaw, expected) in [
         ("missing", "difference GET /byz-doctor-missing"),
@@ -58,7 +58,7 @@ fn errors_a_head_and_concurrent_clients_are_added() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn identifiers_that_are_drawn_in_advance_are_no_state_but_a_counter_beside_them_is() {
     let cached = report("none", "", &NOTES);
     assert_says(&cached, "/command", "--state directory");
@@ -74,7 +74,7 @@ fn identifiers_that_are_drawn_in_advance_are_no_state_but_a_counter_beside_them_
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_counter_or_a_time_that_starts_again_is_a_warning() {
     for (flaw, read) in [
         ("request-id", "GET /notes"),
@@ -89,7 +89,7 @@ fn a_counter_or_a_time_that_starts_again_is_a_warning() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_count_of_one_page_is_lost_although_a_request_counter_is_beside_it() {
     let requests = ["POST /notes", "GET /served", "GET /hits"];
     let report = report("request-id", "--state=directory", &requests);
@@ -98,7 +98,7 @@ fn a_count_of_one_page_is_lost_although_a_request_counter_is_beside_it() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_bounded_history_needs_equal_files_after_many_writes() {
     for (flaw, request, reason) in [
         ("load", "POST /notes", "under load, files other than logs"),
@@ -116,7 +116,7 @@ fn a_bounded_history_needs_equal_files_after_many_writes() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_form_that_is_accepted_once_is_one_write_and_its_log_is_no_obstacle() {
     let (project, app) = (project(), ["python3", "-S", "awkward.py", "none"]);
     let ran = doctor(&project, "", &["POST /form"], &app)
@@ -135,7 +135,7 @@ fn a_form_that_is_accepted_once_is_one_write_and_its_log_is_no_obstacle() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_token_of_today_is_valid_unless_the_clock_is_that_of_an_old_recording() {
     let issued = UNIX_EPOCH.elapsed().unwrap().as_secs() - 60;
     let (project, request) = (project(), format!("GET /issued/{issued}"));
@@ -151,7 +151,7 @@ fn a_token_of_today_is_valid_unless_the_clock_is_that_of_an_old_recording() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_warm_up_is_one_problem_that_a_health_path_solves() {
     let early = report("warm-up", "", &NOTES);
     assert_found(&early, &["warm-up POST /notes"]);
@@ -162,7 +162,7 @@ fn a_warm_up_is_one_problem_that_a_health_path_solves() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_recording_is_replayed_at_its_times_and_must_give_its_statuses() {
     let project = project();
     let examine = |format: u8, after: Option<u64>| {
@@ -190,7 +190,7 @@ fn a_recording_is_replayed_at_its_times_and_must_give_its_statuses() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_session_in_memory_is_found_although_the_client_logs_out() {
     let entry = |method: &str, target: &str, headers: Value| json!({"method": method, "target": target, "headers": headers, "body": "", "status": 200});
     let cookie = json!([["cookie", "session=1"]]);
@@ -212,7 +212,7 @@ fn a_session_in_memory_is_found_although_the_client_logs_out() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn data_in_memory_is_found_although_the_session_has_expired() {
     let start = 1_800_000_000_000_u64;
     let requests = [
@@ -238,7 +238,7 @@ fn data_in_memory_is_found_although_the_session_has_expired() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn an_unordered_request_must_draw_nothing_and_change_nothing() {
     let examine = |path| {
         report(
@@ -255,7 +255,7 @@ fn an_unordered_request_must_draw_nothing_and_change_nothing() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_read_path_is_suggested_and_excuses_a_post_that_sometimes_differs() {
     let strict = report("none", "", &["POST /search", "POST /token"]);
     let login = &strict["findings"][1];
@@ -267,16 +267,16 @@ fn a_read_path_is_suggested_and_excuses_a_post_that_sometimes_differs() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
-fn agreed_timing_is_found_to_hide_the_monotonic_clock() {
-    let plain = report("none", "", &["GET /monotonic"]);
+#[ignore = "slow; `cargo xtask commands` runs it"]
+fn agreed_timing_is_found_to_hide_the_processor_time() {
+    let plain = report("none", "", &["GET /processor"]);
     assert_says(&plain, "/command", " --agreed-timing ");
     assert_eq!(kinds(&plain["warnings"]), ["agreed-timing -"]);
     assert_eq!(plain["agreedTimingHelps"], true);
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_failed_stop_is_named_with_its_status_unless_the_app_is_crash_safe() {
     let failing = report("stop", "--state=directory", &NOTES);
     assert_says(&failing, "/warnings/0/message", "exited with code 3");
@@ -287,7 +287,7 @@ fn a_failed_stop_is_named_with_its_status_unless_the_app_is_crash_safe() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn the_time_limit_ends_the_examination_without_an_approval() {
     let report = report("none", "--time-limit=1s --timeout=1h", &["GET /hang"]);
     assert_found(&report, &["unfinished GET /hang"]);

@@ -40,7 +40,7 @@ fn examine(options: &str, when: &str) -> (i32, Value, String, usize) {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_call_whose_result_is_ignored_is_named_and_kept_from_replays() {
     let (code, report, address, connections) = examine(ALLOW, "ignored");
     assert_eq!((code, &report["destinations"]), (0, &json!([address])));
@@ -54,7 +54,7 @@ fn a_call_whose_result_is_ignored_is_named_and_kept_from_replays() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn an_app_that_needs_the_other_service_is_rejected_with_the_cause() {
     for when in ["needed", "start"] {
         let (code, report, address, _) = examine(ALLOW, when);
@@ -69,7 +69,7 @@ fn an_app_that_needs_the_other_service_is_rejected_with_the_cause() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_call_that_may_be_repeated_or_goes_to_the_database_passes() {
     let (code, report, _, connections) =
         examine(&format!("{ALLOW} --outbound-replays=allow"), "needed");
@@ -83,7 +83,7 @@ fn a_call_that_may_be_repeated_or_goes_to_the_database_passes() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_refused_call_is_a_problem_if_the_app_needs_it() {
     let (code, report, address, _) = examine("", "needed");
     assert_eq!(code, 1, "{report:#}");
@@ -111,7 +111,7 @@ fn a_refused_call_is_a_problem_if_the_app_needs_it() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_shared_database_is_a_problem_without_advice_for_http() {
     let database = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = database.local_addr().unwrap();

@@ -71,7 +71,7 @@ fn examine(options: &str, moment: &str, requests: &[&str]) -> (i32, String) {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn equal_outcalls_get_a_504_and_their_requests_are_listed() {
     let (code, text) = examine(
         "",
@@ -99,7 +99,7 @@ fn equal_outcalls_get_a_504_and_their_requests_are_listed() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn differing_overlapping_and_misplaced_outcalls_fail() {
     let requests = [
         "POST /pay/own",

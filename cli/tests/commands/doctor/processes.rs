@@ -50,14 +50,14 @@ fn assert_nothing_is_left(project: &Project, mut doctor: Child, code: i32) {
 const SERVE: &str = "exec python3 -S notes.py";
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn after_a_report() {
     let project = project();
     assert_nothing_is_left(&project, start(&project, "", "GET /", SERVE), 0);
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn after_a_timeout() {
     let project = project();
     let doctor = start(&project, "--timeout=200ms", "GET /hang", SERVE);
@@ -65,14 +65,14 @@ fn after_a_timeout() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn after_an_app_that_only_starts_a_daemon() {
     let project = project();
     assert_nothing_is_left(&project, start(&project, "", "GET /", "exit"), 1);
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn after_a_signal() {
     for signal in [Signal::SIGINT, Signal::SIGTERM] {
         let project = project();

@@ -17,7 +17,7 @@ fn report(options: &str, requests: &[&str], variant: &str) -> (Option<i32>, Valu
 const BOOKS: [&str; 2] = ["POST /books", "GET /books"];
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn caches_are_found_before_and_after_the_write_and_so_are_hidden_writes() {
     let requests = [
         "GET /loaded",
@@ -43,7 +43,7 @@ fn caches_are_found_before_and_after_the_write_and_so_are_hidden_writes() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn exclusions_and_an_open_wal_pass_and_reach_the_recommendation() {
     let options = "--readers=2 --read-only-path=!/visit --read-only-path=!/cached";
     let requests = [&BOOKS[..], &["GET /visit", "GET /cached", "GET /about"]].concat();
@@ -58,7 +58,7 @@ fn exclusions_and_an_open_wal_pass_and_reach_the_recommendation() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn unasked_the_test_changes_neither_the_verdict_nor_the_command() {
     for (read, has_passed) in [("GET /books", true), ("GET /cached", false)] {
         let (code, report) = report("--crash-safe", &["POST /books", read], "plain");
@@ -71,7 +71,7 @@ fn unasked_the_test_changes_neither_the_verdict_nor_the_command() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_lock_a_closed_wal_and_a_lack_of_evidence_each_get_their_advice() {
     for (variant, read, expected, advice) in [
         ("lock", "GET /books", "reader-start", "locks its files"),
@@ -87,7 +87,7 @@ fn a_lock_a_closed_wal_and_a_lack_of_evidence_each_get_their_advice() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_cache_in_temporary_files_and_a_server_of_the_main_process_are_named() {
     for (variant, read, expected, cause) in [
         (
@@ -115,7 +115,7 @@ fn a_cache_in_temporary_files_and_a_server_of_the_main_process_are_named() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn readers_whose_connections_nothing_blocks_pass_with_a_warning() {
     for (options, is_warned) in [
         ("--readers=1 --determinism=own", true),

@@ -41,7 +41,7 @@ fn paste(project: &Project, line: &str) {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn an_app_with_files_and_a_log_gets_a_command_with_flags() {
     let (project, app) = (
         project(),
@@ -82,7 +82,7 @@ fn an_app_with_files_and_a_log_gets_a_command_with_flags() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_setting_without_a_flag_reaches_the_service_too() {
     let options = "--drop-response-header=X-Replica --timeout=1min --health-path=/";
     let (_, report) = report(options, &["POST /draft"], &LOGGING);
@@ -95,7 +95,7 @@ fn a_setting_without_a_flag_reaches_the_service_too() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn an_app_with_a_problem_gets_no_command() {
     let (code, report) = report("--state=none", &["POST /draft", "POST /login"], &APP);
     assert_eq!((code, report.get("command")), (1, Some(&Value::Null)));

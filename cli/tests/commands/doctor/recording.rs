@@ -36,7 +36,7 @@ fn send(address: &str, request: &str, field: &str, body: &[u8]) -> String {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_recorded_token_stays_valid_until_a_restart_point() {
     let project = project();
     let (recorder, address) = recorder(&project);
@@ -73,7 +73,7 @@ fn a_recorded_token_stays_valid_until_a_restart_point() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_lost_login_is_found_although_a_repeated_write_is_refused_anyway() {
     let project = project();
     let (recorder, address) = recorder(&project);
@@ -95,7 +95,7 @@ fn a_lost_login_is_found_although_a_repeated_write_is_refused_anyway() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_recording_is_bounded_and_replaces_no_file() {
     let project = project();
     let (full, address) = recorder(&project);

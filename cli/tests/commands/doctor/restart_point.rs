@@ -3,7 +3,7 @@
 use super::{APP, kinds, report};
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn state_in_memory_is_lost_and_new_random_numbers_are_no_loss() {
     let requests = [
         "POST /random-notes",
@@ -20,7 +20,7 @@ fn state_in_memory_is_lost_and_new_random_numbers_are_no_loss() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn an_app_that_loses_state_passes_with_memory() {
     let (code, report) = report("", &["POST /notes", "POST /draft", "GET /draft"], &APP);
     assert_eq!(kinds(&report["restartPoint"]), ["restart-point GET /draft"]);
@@ -28,7 +28,7 @@ fn an_app_that_loses_state_passes_with_memory() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_token_from_a_secret_of_the_start_is_a_warning() {
     let (code, report) = report("", &["POST /login", "POST /notes", "GET /notes"], &APP);
     assert_eq!(
@@ -39,7 +39,7 @@ fn a_token_from_a_secret_of_the_start_is_a_warning() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn an_app_must_start_on_its_own_files() {
     let app = ["sh", "-c", "mkdir lock && exec python3 -S notes.py"];
     let (code, report) = report("--state=directory", &["GET /"], &app);

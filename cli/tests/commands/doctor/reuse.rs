@@ -38,7 +38,7 @@ fn assert_warned(report: &Value, why: &str) {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn reuse_is_offered_for_net_http_and_recommended_only_if_declared() {
     let project = go_project();
     let text = passing(&project, "", "GET /", &GO);
@@ -59,7 +59,7 @@ fn reuse_is_offered_for_net_http_and_recommended_only_if_declared() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_go_program_gets_a_warning_for_what_speaks_against_reuse() {
     let (project, own) = (go_project(), ["./framing", "{port}", "own"]);
     for (option, request, app, why) in [
@@ -76,7 +76,7 @@ fn a_go_program_gets_a_warning_for_what_speaks_against_reuse() {
 }
 
 #[test]
-#[ignore = "slow; CI runs it with an optimized `byz`"]
+#[ignore = "slow; `cargo xtask commands` runs it"]
 fn a_python_server_gets_a_warning_for_declared_reuse() {
     let (code, report) = report(DECLARED, &["GET /"], &APP);
     assert_eq!(code, 0);

@@ -61,6 +61,9 @@ fn the_doctor_names_the_workers_as_the_cause_of_a_difference() {
 
 async fn are_named(launch: Launch) {
     let mut service = launch.start().await;
+    // gunicorn sleeps before it forks its second worker, and time stands until a request comes.
+    tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+    service.client().call(&Call::get("/", "first"), 0).await;
     // These workers call `accept` as they start, so the warning precedes any difference.
     let is_named = |text: &String| text.contains(NAMED) && text.contains(ADVISED);
     until("the warning", async || status(&service), is_named).await;

@@ -34,9 +34,9 @@ def work() -> None:
 
 class Index(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
-        began = time.monotonic_ns()
+        began = time.process_time_ns()
         compute(2000)
-        self.respond({"index": INDEX, "nanoseconds": time.monotonic_ns() - began})
+        self.respond({"index": INDEX, "nanoseconds": time.process_time_ns() - began})
 
     def do_POST(self) -> None:
         document = json.loads(self.rfile.read(int(self.headers["content-length"])))

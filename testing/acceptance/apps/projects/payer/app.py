@@ -20,6 +20,8 @@ import http.client
 import json
 import os
 import sys
+import socket
+import struct
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -39,8 +41,12 @@ def charge(order: dict[str, Any], number: int, timeout: float | None) -> dict[st
     if (replica := int(os.environ["BYZANTINE_REPLICA"])) in order.get("differ", []):
         body["replica"] = replica
     address = URL.removeprefix("http://")
-    connection = http.client.HTTPConnection(address, timeout=timeout)
+    connection = http.client.HTTPConnection(address)
     try:
+        connection.connect()
+        # Unlike Python's own timeout, the kernel's expires during an outcall.
+        limit = struct.pack("qq", *divmod(round((timeout or 0) * 1e6), 1_000_000))
+        connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, limit)
         headers = {"Authorization": "Bearer placeholder"}
         connection.request("POST", "/charges", json.dumps(body), headers)
         response = connection.getresponse()
