@@ -51,7 +51,7 @@ pub enum Step {
     Call = b'S',
     /// With agreed timing, so do those with which the app defers work by a few milliseconds.
     TimedCall = b'T',
-    /// The same, and more of the work that sleeps between its parts is done.
+    /// So do those of the next two seconds, which may be about to save the app's state.
     Stop = b'E',
 }
 

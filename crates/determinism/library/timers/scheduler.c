@@ -17,10 +17,14 @@ static const struct {
     int64_t span, rounds;
 } FOR_CALL = {10 * (int64_t)NS_PER_S, 64}, FOR_STOP = {60 * (int64_t)NS_PER_S, 2000};
 
+/// A stop would drop the timer of a delayed save. So the timers' clock goes this much further first, in rounds of
+/// SHORT_WAIT.
+static const int64_t STOP_GRACE = 2 * (int64_t)NS_PER_S;
+
 /// How much of the delay of one timer the next may make up.
 static const int64_t MOST_LATENESS = 10 * NS_PER_MS;
 
-/// The time limit of a step after two in a row have exceeded theirs.
+/// The time limit of a step after two have exceeded theirs, until the app is found idle.
 static const int64_t SHORT_LIMIT = 100 * NS_PER_MS;
 
 /// A stop may work until a time has passed, as the compaction of H2 does. Its clock runs after this.
@@ -108,7 +112,7 @@ static struct step {
     int has_fired, has_overrun;
 } current;
 
-static int overruns_in_a_row;
+static int overruns;
 
 /// Waits for all work of the app. At the limit it excuses the threads that run.
 static void await_work(struct agenda *agenda) {
@@ -126,13 +130,23 @@ static void await_timers(struct agenda *agenda) {
     if (repeat_signals(agenda) || !is_settled || (has_excused() && first_due(agenda, current.end))) await_work(agenda);
 }
 
+/// Lets the wall clock show the time of the current round.
+static void show_round(struct page *page) {
+    struct moment *moment = &page->requests[current.moment & 1];
+    int64_t early = later(0, current.end - current.round);
+    moment->time = current.ms - early / NS_PER_MS;
+    moment->micros = early ? 0 : current.micros;
+}
+
 static void begin_step(struct page *page, int is_stop) {
     struct agenda *agenda = &page->agenda;
     const struct moment *moment = &page->requests[page->sent & 1];
-    const int64_t patience = overruns_in_a_row >= 2 ? SHORT_LIMIT : (int64_t)moment->stands * NS_PER_MS;
+    const int64_t began = real_now(), limit = began + (int64_t)moment->stands * NS_PER_MS;
     current = (struct step){page->sent, moment->time, moment->micros, .end = monotonic_at(moment->time),
-                            .limit = real_now() + patience, .outcalls = agenda->outcalls};
+                            .limit = overruns >= 2 && !is_stop ? began + SHORT_LIMIT : limit,
+                            .outcalls = current.outcalls};
     await_timers(agenda);
+    if (!current.has_overrun && !has_excused()) overruns = 0, current.limit = limit;
 
     const __auto_type most = is_stop ? FOR_STOP : FOR_CALL;
     current.round = agenda->clock / NS_PER_MS * NS_PER_MS;
@@ -140,6 +154,7 @@ static void begin_step(struct page *page, int is_stop) {
     current.length = later(1, (span / NS_PER_MS + most.rounds - 1) / most.rounds) * NS_PER_MS;
     current.last_early = current.round + span;
 
+    show_round(page);
     continue_numbering(page);
     page->running = current.moment;
     page->starting = 0;
@@ -159,9 +174,7 @@ static void begin_round(struct page *page) {
     do current.round += current.length;
     while (current.round <= current.last_early && !first_due(&page->agenda, current.round));
     if (current.round > current.last_early || current.has_overrun) current.round = current.end;
-    struct moment *moment = &page->requests[current.moment & 1];
-    moment->time = current.ms - (current.end - current.round) / NS_PER_MS;
-    moment->micros = current.round == current.end ? current.micros : 0;
+    show_round(page);
     skip_to(&page->agenda, current.round);
 }
 
@@ -173,7 +186,9 @@ static struct timer *next_timer(struct page *page, enum step_kind kind) {
     while (current.round < current.end && (!timer || current.has_overrun))
         begin_round(page), timer = first_due(agenda, agenda->clock);
     if (timer) return real_now() < current.limit + NS_PER_S ? timer : NULL;
-    if (kind == BEFORE_CALL || current.has_overrun || agenda->clock >= current.end + DEFERRED_WORK) return NULL;
+    while (kind == BEFORE_STOP && !timer && !current.has_overrun && current.round < current.end + STOP_GRACE)
+        skip_to(agenda, current.round += SHORT_WAIT), timer = first_due(agenda, agenda->clock);
+    if (kind != BEFORE_TIMED_CALL || current.has_overrun || agenda->clock >= current.end + DEFERRED_WORK) return timer;
     timer = first_due(agenda, agenda->clock + SHORT_WAIT);
     if (timer) skip_to(agenda, timer->deadline);
     return timer;
@@ -195,7 +210,7 @@ enum step_result step(struct page *page, enum step_kind kind) {
     // The clock may have been ahead of the step from its beginning.
     move_clock(agenda, current.end);
     agenda->is_stepping = 0;
-    overruns_in_a_row = current.has_overrun ? overruns_in_a_row + 1 : 0;
+    overruns += current.has_overrun;
     enum trouble trouble = current.has_fired && has_server_ended(agenda) ? CRASH : current.has_overrun ? OVERRUN : NO_TROUBLE;
     if (trouble) agenda->trouble = trouble;
     agenda->is_crowded = has_excused();

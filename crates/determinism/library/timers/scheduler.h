@@ -6,8 +6,8 @@
 /// `app_timers.rs` has the same values.
 enum step_result { STEPPED, AWAITS_OUTCALL, IN_TROUBLE };
 
-/// What follows a step. These are also the commands for it. All but the first also fire the timers that are a
-/// few ms away.
+/// What follows a step. These are also the commands for it. All but the first also fire timers that are
+/// almost due.
 enum step_kind { BEFORE_CALL = 'S', BEFORE_TIMED_CALL = 'T', BEFORE_STOP = 'E' };
 
 /// Puts the last moment that the sidecar has announced in force, moves the clock to its time, and fires the

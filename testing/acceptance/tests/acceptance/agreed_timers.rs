@@ -155,6 +155,19 @@ async fn a_queue_that_sleeps_between_its_items_is_saved_before_a_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_delayed_save_is_done_before_a_restart_point_that_follows_its_call_at_once() {
+    let options = ["--state=directory", "--restart-every=10"];
+    let mut service = launch(&HABITS, "delay")
+        .with_options(&options)
+        .start()
+        .await;
+    for number in 1..=25 {
+        assert_eq!(post(&service, "/").await, (10 * number).to_string());
+    }
+    service.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_supervisor_keeps_its_worker_across_an_idle_time() {
     let mut service = launch(&HABITS, "supervisor").start().await;
     assert_eq!(post(&service, "/").await, "10");

@@ -559,7 +559,7 @@ fn tools() -> String {
 |---|---|
 | threads of an app that wait with a timeout at once | 8,192; further waits have their real length |
 | processes whose threads must be idle before a timer fires | 1,024 |
-| the wait of a request for timers | `app.timeout`; 100 ms after two requests in a row have waited that long |
+| the wait of a request for timers | `app.timeout` and 1 s; 100 ms and 1 s after two requests have waited that long, until the app is idle again |
 
 ## Connections to other services
 

@@ -7,6 +7,7 @@ use std::os::fd::AsFd as _;
 use std::pin::pin;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
+use std::task::Poll;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -217,11 +218,18 @@ impl Shared {
             return tracing::error!(upstream.name, "cannot take outcalls; restart this replica");
         };
         loop {
-            let Ok((mut stream, _)) = listener.accept().await else {
+            // A connection is counted before it leaves the listener's queue, so that it is never missed.
+            let accepted = std::future::poll_fn(|context| {
+                self.unanswered.fetch_add(1, SeqCst);
+                let polled = listener.poll_accept(context);
+                let is_missing = !matches!(polled, Poll::Ready(Ok(_)));
+                self.unanswered.fetch_sub(is_missing.into(), SeqCst);
+                polled
+            });
+            let Ok((mut stream, _)) = accepted.await else {
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             };
-            self.unanswered.fetch_add(1, SeqCst);
             let place = Arc::clone(&self.room).acquire_owned().await;
             let (shared, upstream) = (Arc::clone(&self), upstream.clone());
             tokio::spawn(async move {

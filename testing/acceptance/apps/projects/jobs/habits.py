@@ -23,6 +23,8 @@ def save_slowly():
     while True:
         count = unsaved.get()
         time.sleep(0.1)
+        while HABIT == "delay" and not unsaved.empty():
+            count = unsaved.get()
         SAVED.write_text(str(count))
 
 
