@@ -10,6 +10,7 @@
 #include "../process/real_clock.h"
 #include "../process/shared_page.h"
 #include "../process/symbols.h"
+#include "../timers/timers.h"
 #include "monotonic.h"
 #include "polling.h"
 
@@ -49,6 +50,8 @@ static void show_other(clockid_t clock, struct timespec *reading) {
     int is_monotonic = clock == CLOCK_MONOTONIC || clock == CLOCK_MONOTONIC_COARSE;
     // The clocks of other threads and processes have negative numbers.
     int is_processor = clock == CLOCK_PROCESS_CPUTIME_ID || clock == CLOCK_THREAD_CPUTIME_ID || clock < 0;
+    // Only V8 reads this one, to measure the processor's frequency.
+    if (clock == CLOCK_MONOTONIC_RAW && has_agreed_timers() == NODE) return;
     if (!is_monotonic_agreed()) {
         if (is_monotonic) show_monotonic(reading);
     } else if (is_monotonic || clock == CLOCK_MONOTONIC_RAW || clock == CLOCK_BOOTTIME) {

@@ -202,13 +202,17 @@ static struct timer *take_timer(void) {
 }
 
 /// Whether a runtime waits for itself, which must not depend on calls. A short sleep is the pause of a lock, whose
-/// other users may spin meanwhile. In the JVM, `Thread.sleep` waits on a condition.
+/// other users may spin meanwhile. JavaScript and Java code never sleeps by these functions, but their runtimes do:
+/// V8 measures the processor's frequency that way, when two threads first meet at a lock.
 static int is_wait_of_runtime(enum timer_use use, int64_t ns) {
     int is_pause = use == FOR_SLEEP && ns <= NS_PER_MS;
     if (!(runtimes & (JAVA | NODE))) return is_pause;
+    find_role();
+    if (use != FOR_SLEEP) return thread.role != APP_THREAD;
     // The app's threads may all be waiting for this one, as for a safepoint.
-    if (find_role() != BACKGROUND_THREAD && is_pause) agenda->pause_ends = real_ns(CLOCK_MONOTONIC) + 2 * NS_PER_MS;
-    return is_pause || thread.role != APP_THREAD || (use == FOR_SLEEP && runtimes & JAVA);
+    int holds_up_app = is_pause || thread.role == HELPER_THREAD || SYSTEM(gettid) == SYSTEM(getpid);
+    if (holds_up_app && thread.role != BACKGROUND_THREAD) agenda->pause_ends = real_ns(CLOCK_MONOTONIC) + ns + NS_PER_MS;
+    return 1;
 }
 
 void note_timer_file(int file, int64_t ns) {
