@@ -31,7 +31,8 @@ static long futex(long word, long operation, long value, long timeout, long othe
         ns = to_ns(at.tv_sec, at.tv_nsec) - real_ns(clock);
     }
     struct timer *timer = waits && time ? set_timer(FOR_DEADLINE, command == WAIT ? ns : time_to_deadline()) : NULL;
-    long result = ORIGINAL(syscall)(SYS_futex, word, operation, value, timer ? (long)&timer->limit : timeout, other, mask);
+    if (timer) timeout = (long)&timer->limit;
+    long result = ORIGINAL(syscall)(SYS_futex, word, operation, value, timeout, other, mask);
     if (has_expired(timer) && result < 0 && errno == EINTR) errno = ETIMEDOUT;
     if (waits) note_wait(WAIT_SEMAPHORE, ns, result < 0 && errno == ETIMEDOUT);
     return result;
@@ -40,7 +41,8 @@ static long futex(long word, long operation, long value, long timeout, long othe
 static long wait_for_events(long set, long events, long most, int ms, long mask, long mask_size) {
     note_waiting();
     struct timer *timer = set_timer(FOR_LOOP, (int64_t)ms * NS_PER_MS);
-    long ready = ORIGINAL(syscall)(SYS_epoll_pwait, set, events, most, timer ? -1 : ms, (long)MASK_FOR(timer, mask), mask_size);
+    long ready = ORIGINAL(syscall)(SYS_epoll_pwait, set, events, most, timer ? -1 : ms,
+                                   (long)MASK_FOR(timer, mask), mask_size);
     if (has_expired(timer) && ready < 0 && errno == EINTR) ready = 0;
     note_wait(WAIT_EVENTS, (int64_t)ms * NS_PER_MS, ready == 0);
     return ready;

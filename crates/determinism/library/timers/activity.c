@@ -5,6 +5,7 @@
 #include "activity.h"
 
 #include <fcntl.h>
+#include <unistd.h>
 
 #include "../common/nanoseconds.h"
 #include "../common/system.h"
@@ -13,7 +14,7 @@
 #include "thread_names.h"
 
 /// Further threads are read more slowly, and get no excuse. Further processes are not seen.
-enum { KNOWN_THREADS = 400, PROCESSES = 1024 };
+enum { KNOWN_THREADS = 400, PROCESSES = 1024, KEPT_DIRECTORIES = 8 };
 
 /// The processor time that makes work background work, in the kernel's ticks of 10 ms. Time on a clock would
 /// depend on the machine's load.
@@ -37,7 +38,7 @@ static struct known {
 
 /// The processes of the last look, in the order in which it met them.
 static int32_t processes[PROCESSES];
-static int known_count, process_count, excused, is_granting, may_block;
+static int known_count, process_count, excused, is_granting, may_block, skips_helpers;
 /// A lull is a time in which no thread of the app is seen to run.
 static uint64_t looks, grants, lulls;
 
@@ -117,7 +118,7 @@ static int is_thread_busy(long directory, const char *name, enum excuse accepted
     long id = take_number(&digits);
     struct known spare, *thread = find(id);
     if (thread) thread->look = looks;
-    if (thread && thread->role == WATCHER_THREAD) return 0;
+    if (thread && (thread->role == WATCHER_THREAD || (thread->role == HELPER_THREAD && skips_helpers))) return 0;
     // A read fails if the ID now belongs to another thread.
     if (!thread || read_text(thread->stat, text, sizeof text) <= 0) {
         if (thread) close_files(thread);
@@ -153,16 +154,40 @@ static long open_in_proc(int32_t process, const char *name) {
     return SYSTEM(openat, AT_FDCWD, path, O_RDONLY);
 }
 
-static int is_process_busy(int32_t id, enum excuse accepted, enum excuse given) {
-    enum { RECORD_LENGTH = 16, NAME = 19 }; // offsets in struct linux_dirent64
+/// Returns the directory of a process's threads, which stays open for the first few processes.
+static long open_threads(int position) {
+    static struct {
+        int32_t process;
+        long directory;
+    } kept[KEPT_DIRECTORIES + 1];
+    __auto_type place = &kept[position < KEPT_DIRECTORIES ? position : KEPT_DIRECTORIES];
+    // The check fails if the ID now belongs to another process.
+    if (place->process == processes[position] && !SYSTEM(faccessat, place->directory, ".", X_OK))
+        return SYSTEM(lseek, place->directory, 0, SEEK_SET), place->directory;
+    if (place->process) SYSTEM(close, place->directory);
+    place->process = processes[position];
+    return place->directory = open_in_proc(place->process, "/task");
+}
+
+/// Whether the first thread of a process waits for a timer, as an event loop does.
+static int is_in_loop(struct agenda *agenda, int32_t process) {
+    for (int i = 0; i < agenda->used && i < TIMERS; i++)
+        if (agenda->timers[i].state == TIMER_SET && agenda->timers[i].thread == process) return 1;
+    return 0;
+}
+
+static int is_process_busy(struct agenda *agenda, int position, enum excuse accepted, enum excuse given) {
+    enum { RECORD_LENGTH = 16, NAME = 19, LONGEST_RECORD = 40 }; // of struct linux_dirent64
     static _Alignas(8) char entries[4096];
-    long directory = open_in_proc(id, "/task"), length;
-    int busy = 0;
-    while (directory >= 0 && !busy && (length = SYSTEM(getdents64, directory, entries, sizeof entries)) > 0)
-        for (char *at = entries; !busy && at < entries + length; at += *(uint16_t *)(at + RECORD_LENGTH))
-            busy = at[NAME] != '.' && is_thread_busy(directory, at + NAME, accepted, given);
-    SYSTEM(close, directory);
-    return busy;
+    // Unless a timer is about to fire, V8's workers matter only while they hold up the event loop.
+    skips_helpers = is_granting && is_in_loop(agenda, processes[position]);
+    long directory = open_threads(position), length = sizeof entries;
+    while (length > (long)sizeof entries - LONGEST_RECORD) {
+        length = SYSTEM(getdents64, directory, entries, sizeof entries);
+        for (char *at = entries; at < entries + length; at += *(uint16_t *)(at + RECORD_LENGTH))
+            if (at[NAME] != '.' && is_thread_busy(directory, at + NAME, accepted, given)) return 1;
+    }
+    return 0;
 }
 
 /// Looks at the first process, the members and their descendants, until a thread is busy.
@@ -177,7 +202,7 @@ static int is_app_busy(struct agenda *agenda, enum excuse accepted, enum excuse 
         if (agenda->members[i].process) add_process(agenda->members[i].process);
     for (int i = 0; i < process_count; i++)
         if (processes[i] == own) processes[i--] = processes[--process_count];
-        else if (is_process_busy(processes[i], accepted, given)) return lulls++, 1;
+        else if (is_process_busy(agenda, i, accepted, given)) return lulls++, 1;
     forget_ended_threads();
     return may_block;
 }

@@ -39,7 +39,9 @@ static int64_t real_now(void) { return real_ns(CLOCK_MONOTONIC); }
 
 static int64_t later(int64_t one, int64_t other) { return one > other ? one : other; }
 
-static struct timer *end_of(struct agenda *agenda) { return agenda->timers + (agenda->used < TIMERS ? agenda->used : TIMERS); }
+static struct timer *end_of(struct agenda *agenda) {
+    return agenda->timers + (agenda->used < TIMERS ? agenda->used : TIMERS);
+}
 
 /// Equal deadlines go by the order in which they were set, and then by the order in which the threads began.
 static int precedes(const struct timer *one, const struct timer *other) {
@@ -127,7 +129,7 @@ static void await_timers(struct agenda *agenda) {
     grant_background_work(agenda->stepped != 0);
     int is_settled = settle(agenda, BACKGROUND_WORK, current.limit);
     grant_background_work(0);
-    if (repeat_signals(agenda) || !is_settled || (has_excused() && first_due(agenda, current.end))) await_work(agenda);
+    if (repeat_signals(agenda) || !is_settled || first_due(agenda, current.end)) await_work(agenda);
 }
 
 /// Lets the wall clock show the time of the current round.
@@ -211,7 +213,8 @@ enum step_result step(struct page *page, enum step_kind kind) {
     move_clock(agenda, current.end);
     agenda->is_stepping = 0;
     overruns += current.has_overrun;
-    enum trouble trouble = current.has_fired && has_server_ended(agenda) ? CRASH : current.has_overrun ? OVERRUN : NO_TROUBLE;
+    enum trouble trouble = current.has_overrun ? OVERRUN : NO_TROUBLE;
+    if (current.has_fired && has_server_ended(agenda)) trouble = CRASH;
     if (trouble) agenda->trouble = trouble;
     agenda->is_crowded = has_excused();
     agenda->stepped = current.ms;

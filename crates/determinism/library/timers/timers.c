@@ -211,7 +211,8 @@ static int is_wait_of_runtime(enum timer_use use, int64_t ns) {
     if (use != FOR_SLEEP) return thread.role != APP_THREAD;
     // The app's threads may all be waiting for this one, as for a safepoint.
     int holds_up_app = is_pause || thread.role == HELPER_THREAD || SYSTEM(gettid) == SYSTEM(getpid);
-    if (holds_up_app && thread.role != BACKGROUND_THREAD) agenda->pause_ends = real_ns(CLOCK_MONOTONIC) + ns + NS_PER_MS;
+    if (holds_up_app && thread.role != BACKGROUND_THREAD)
+        agenda->pause_ends = real_ns(CLOCK_MONOTONIC) + ns + NS_PER_MS;
     return 1;
 }
 

@@ -51,7 +51,8 @@ struct timer *set_timer(enum timer_use use, int64_t ns);
 
 /// The signal mask for the wait of a timer, which may be NULL.
 #define MASK_FOR(timer, mask) \
-    ((timer) && (mask) ? (const void *)&(uint64_t[16]){*(const uint64_t *)(mask) & ~(1ULL << (TIMER_SIGNAL - 1))} : (const void *)(mask))
+    ((timer) && (mask) ? (const void *)&(uint64_t[16]){*(const uint64_t *)(mask) & ~(1ULL << (TIMER_SIGNAL - 1))} \
+                       : (const void *)(mask))
 
 /// Frees a timer after its wait, and returns whether that has expired. NULL has not. Keeps `errno`.
 int has_expired(struct timer *timer);

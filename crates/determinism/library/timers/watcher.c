@@ -70,7 +70,9 @@ static void admit(struct pollfd sources[SOURCES]) {
     else SYSTEM(close, client);
 }
 
-static int passes_by_itself(struct page *page) { return is_stopping(page) || (page->starting && !page->agenda.listened_at); }
+static int passes_by_itself(struct page *page) {
+    return is_stopping(page) || (page->starting && !page->agenda.listened_at);
+}
 
 static int replace_watcher(struct agenda *agenda, int32_t old, int32_t new) {
     return __atomic_compare_exchange_n((int32_t *)&agenda->watcher, &old, new, 0, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST);
