@@ -7,19 +7,20 @@ import socket
 import sys
 import threading
 import time
+from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 HABIT, SAVED = sys.argv[1], Path("count")
 state = {"count": int(SAVED.read_text()) if SAVED.exists() else 0, "is_warm": HABIT != "warm-up"}
-unsaved = queue.Queue()
+unsaved: queue.Queue[int] = queue.Queue()
 
 
-def beside(work):
+def beside(work: Callable[[], None]) -> None:
     threading.Thread(target=work, daemon=True).start()
 
 
-def save_slowly():
+def save_slowly() -> None:
     while True:
         count = unsaved.get()
         time.sleep(0.1)
@@ -28,14 +29,14 @@ def save_slowly():
         SAVED.write_text(str(count))
 
 
-def warm_up():
+def warm_up() -> None:
     for tick in range(sys.maxsize):
         time.sleep(0.02)
         state["count"] += 1
         state["is_warm"] = tick >= 15
 
 
-def supervise(server):
+def supervise(server: HTTPServer) -> None:
     """Replaces a worker that has been silent for a second, as gunicorn does."""
     beats, heart = socket.socketpair()
     beats.setblocking(False)
@@ -48,17 +49,19 @@ def supervise(server):
             except BlockingIOError:
                 continue
         os.kill(worker, signal.SIGKILL)
-    server.service_actions = lambda: heart.send(f" {time.monotonic()}".encode())
-    server.serve_forever()
+    server.timeout = 0.5
+    while True:
+        heart.send(f" {time.monotonic()}".encode())
+        server.handle_request()
 
 
 class Counter(BaseHTTPRequestHandler):
-    def do_GET(self):
+    def do_GET(self) -> None:
         self.send_response(200 if state["is_warm"] else 503)
         self.end_headers()
         self.wfile.write(str(state["count"]).encode())
 
-    def do_POST(self):
+    def do_POST(self) -> None:
         for _ in range(10):
             state["count"] += 1
             unsaved.put(state["count"])

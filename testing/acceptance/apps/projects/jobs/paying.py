@@ -7,24 +7,24 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from urllib.error import HTTPError
 from urllib.request import urlopen
 
-runs = []
+runs: list[tuple[float, int | None]] = []
 
 
-def pay():
+def pay() -> int:
     try:
         return urlopen(f"{os.environ['PAYMENTS_URL']}/charges", b"{}").status
     except HTTPError as error:
         return error.code
 
 
-def job():
+def job() -> None:
     while True:
         time.sleep(0.02)
         runs.append((time.time(), pay() if len(runs) % 10 == 0 else None))
 
 
 class Payer(BaseHTTPRequestHandler):
-    def do_POST(self):
+    def do_POST(self) -> None:
         body = f"{pay()} {runs}".encode()
         self.send_response(200)
         self.end_headers()

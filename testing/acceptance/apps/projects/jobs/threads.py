@@ -2,29 +2,30 @@
 
 import threading
 import time
+from collections.abc import Callable
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import jobs
 
 
-def later(seconds, work):
+def later(seconds: float, work: Callable[[], None]) -> None:
     timer = threading.Timer(seconds, work)
     timer.daemon = True
     timer.start()
 
 
-def repeat():
+def repeat() -> None:
     jobs.job()
     later(jobs.PERIOD, repeat)
 
 
-def spin():
+def spin() -> None:
     while True:
         pass
 
 
 class Handler(BaseHTTPRequestHandler):
-    def do_GET(self):
+    def do_GET(self) -> None:
         self.rfile.read(int(self.headers.get("content-length", 0)))
         path, _, argument = self.path[1:].partition("/")
         if path == "sleep":
@@ -37,7 +38,7 @@ class Handler(BaseHTTPRequestHandler):
 
     do_POST = do_GET
 
-    def log_message(self, *_):
+    def log_message(self, format: str, *args: object) -> None:
         pass
 
 

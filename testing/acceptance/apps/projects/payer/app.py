@@ -19,9 +19,9 @@ Like many apps, it has a default URL for the upstream, which is its first argume
 import http.client
 import json
 import os
-import sys
 import socket
 import struct
+import sys
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
