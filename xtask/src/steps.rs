@@ -52,21 +52,7 @@ pub(crate) fn run(task: &str, table: &[Step], arguments: &[String]) -> Done {
     let steps = step::select(&table, &names).map_err(|name| {
         format!("no step is named {name:?}\n`cargo xtask {task} --full --list` lists the steps.")
     })?;
-    // An optimized build would be a quarter of the short tier's work.
-    let (debug, built) = match task {
-        "ci" if !full => ("--debug", "debug"),
-        _ => ("", "programs"),
-    };
-    let programs = format!("BYZANTINE_PROGRAMS=\"$(realpath {{target}}/{built})\"");
-    let expand = |line: &str| {
-        line.replace("{sim}", SIM)
-            .replace("{shipped}", SHIPPED)
-            .replace("{programs}", &programs)
-            .replace("{debug}", debug)
-            .replace("{seed}", &seed.to_string())
-            .replace("{share}", &share.to_string())
-            .replace("{target}", "\"${CARGO_TARGET_DIR:-target}\"")
-    };
+    let expand = expander(task == "ci" && !full, seed, share);
     if list {
         for step in steps {
             let minutes = step.limit.as_secs() / 60;
@@ -97,6 +83,26 @@ pub(crate) fn run(task: &str, table: &[Step], arguments: &[String]) -> Done {
         "failed: {}\nTo repeat a step, run `cargo xtask {task}{tier} STEP`. `.ci/run` installs the tools.",
         failed.join(", ")
     ))
+}
+
+/// Returns the function that completes a step's command.
+fn expander(is_short_tier: bool, seed: usize, share: Share) -> impl Fn(&str) -> String {
+    // An optimized build would be a quarter of the short tier's work.
+    let (debug, built) = if is_short_tier {
+        ("--debug", "debug")
+    } else {
+        ("", "programs")
+    };
+    let programs = format!("BYZANTINE_PROGRAMS=\"$(realpath {{target}}/{built})\"");
+    move |line: &str| {
+        line.replace("{sim}", SIM)
+            .replace("{shipped}", SHIPPED)
+            .replace("{programs}", &programs)
+            .replace("{debug}", debug)
+            .replace("{seed}", &seed.to_string())
+            .replace("{share}", &share.to_string())
+            .replace("{target}", "\"${CARGO_TARGET_DIR:-target}\"")
+    }
 }
 
 /// Decides the share and the first schedule. It follows from the commit, so each run of one commit

@@ -181,6 +181,7 @@ mod tests {
         let unordered = Unordered::new(
             "127.0.0.1:1".to_owned(),
             Gate::new(true),
+            AppTimers::default(),
             "a.b".to_owned(),
             paths,
         );

@@ -200,6 +200,7 @@ fn page() -> String {
         + &outcalls()
         + &voiding()
         + &evidence()
+        + TIMERS
         + &tools()
         + &directories()
 }
@@ -541,6 +542,16 @@ fn reconfiguration() -> String {
     )
 }
 
+const TIMERS: &str = "
+## Agreed timers
+
+| Item | Limit |
+|---|---|
+| threads of an app that wait with a timeout at once | 8,192; further waits have their real length |
+| processes whose threads must be idle before a timer fires | 1,024 |
+| the wait of a request for timers | `app.timeout` and 1 s; 100 ms and 1 s after two requests have waited that long, until the app is idle again |
+";
+
 fn tools() -> String {
     format!(
         "\n## Audit by replay
@@ -552,14 +563,6 @@ fn tools() -> String {
 | calls that a replay leaves out because the app does not survive them | 16; the audit is then undecided |
 | a content in which a difference is located | 8 MiB; a larger one is compared by its digest |
 | the auditor's temporary files | a copy of the ledger without large bodies, and the app's files |
-
-## Agreed timers
-
-| Item | Limit |
-|---|---|
-| threads of an app that wait with a timeout at once | 8,192; further waits have their real length |
-| processes whose threads must be idle before a timer fires | 1,024 |
-| the wait of a request for timers | `app.timeout` and 1 s; 100 ms and 1 s after two requests have waited that long, until the app is idle again |
 
 ## Connections to other services
 
