@@ -10,7 +10,7 @@ use std::time::Duration;
 use byzantine_behavior::Feature;
 
 use crate::library::replace;
-use crate::timers::{AGENDA_BYTES, Agenda};
+use crate::timers::{AGENDA, AGENDA_BYTES, Agenda};
 use crate::{Behavior, Drift, Key};
 
 const VERSION: u64 = 1;
@@ -43,7 +43,7 @@ const DRIFT: u64 = ANSWERED + 8;
 const LENGTH_V6: u64 = DRIFT + 24 + 512;
 
 /// A page of behavior V9 continues with `library/common/agenda.h`.
-pub(crate) const AGENDA: u64 = LENGTH_V6;
+const _: () = assert!(AGENDA == LENGTH_V6);
 
 /// The features that made the page longer, each with the new length.
 const EXTENSIONS: [(Feature, u64); 4] = [

@@ -2,10 +2,10 @@
 
 use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt as _;
+use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 
-use crate::page::AGENDA;
+use nix::fcntl::OFlag;
 
 /// What a timer has done wrong, and what to do about it. Both are clauses in lower case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,7 +35,8 @@ impl std::fmt::Display for Trouble {
     }
 }
 
-/// The size of `struct agenda`.
+/// Where `struct agenda` is in the page, and its size.
+pub(crate) const AGENDA: u64 = 5488;
 pub(crate) const AGENDA_BYTES: u64 = 526_424;
 
 /// The Unix socket of the process that fires the timers of the app that uses `page`.
@@ -50,7 +51,10 @@ pub struct Agenda([u8; 16]);
 impl Agenda {
     /// That of the page at `path`. One that cannot be read reports nothing.
     pub fn at(path: &Path) -> Self {
-        let read = crate::outbound::open(path, false).and_then(|file| Self::read(&file));
+        // The app could put a link there, or a pipe that nobody writes to.
+        let flags = (OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK).bits();
+        let file = File::options().read(true).custom_flags(flags).open(path);
+        let read = file.and_then(|file| Self::read(&file));
         read.unwrap_or_default()
     }
 
