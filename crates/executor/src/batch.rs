@@ -286,13 +286,10 @@ impl Executor {
                 self.lifecycle
                     .call_failed(instance, ordinal, safe, &failure)
                     .await;
-                let is_lost = match failure {
-                    // A stateless app can neither undo a write, nor recognize a second attempt.
-                    CallFailure::OnReuse | CallFailure::WithoutOutcome => {
-                        !safe && self.lifecycle.app.kind() == StateKind::None
-                    }
-                    _ => matches!(failure, CallFailure::TimedOut),
-                };
+                // A stateless app can neither undo a write, nor recognize a second attempt.
+                let is_final = !safe && self.lifecycle.app.kind() == StateKind::None;
+                let is_lost = (is_final && failure.needs_rebuild())
+                    || matches!(failure, CallFailure::TimedOut);
                 is_lost.then_some(None)
             }
         }

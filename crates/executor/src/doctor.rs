@@ -231,7 +231,7 @@ impl SoloApp {
         let sent = Outgoing::in_memory(sent);
         let moment = stamp.moment(self.caller.inputs());
         // The outcalls of timers must not meet the desk.
-        self.caller.fire_timers(&moment, self.occasion).await;
+        self.caller.pass_to(&moment, self.occasion).await;
         self.caller.announce(moment, self.occasion);
         let is_write = matches!(&*request.method, "POST" | "PUT" | "PATCH" | "DELETE");
         let desk = self
@@ -286,7 +286,7 @@ impl SoloApp {
     /// Moves the agreed clock, as the request of another client does.
     pub async fn pass_time(&mut self, time: u64, seed: Digest) {
         let moment = (self.caller.inputs()).moment(UnixMillis(time).micros(), &seed);
-        self.caller.fire_timers(&moment, self.occasion).await;
+        self.caller.pass_to(&moment, self.occasion).await;
         self.caller.inputs().interrupt(&moment);
     }
 

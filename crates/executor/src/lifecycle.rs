@@ -314,7 +314,7 @@ impl Lifecycle {
             return self.wait_after(failure).await;
         }
         self.replayer.note_failure(ordinal, failure);
-        if matches!(failure, CallFailure::OnReuse | CallFailure::WithoutOutcome) {
+        if failure.needs_rebuild() {
             return self.doubt(instance, failure).await;
         }
         if matches!(failure, CallFailure::Hung) {

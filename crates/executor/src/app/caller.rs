@@ -367,18 +367,19 @@ impl Caller {
         }
     }
 
-    /// Does all that precedes SIGTERM at a restart point.
-    pub(crate) async fn prepare_stop(&mut self, point: RestartPoint) {
+    /// Does all that precedes SIGTERM at a restart point. Returns false if the app's timers could not be
+    /// fired, so that its files may lack a save.
+    pub(crate) async fn prepare_stop(&mut self, point: RestartPoint) -> bool {
         self.wait_until_idle().await;
         self.mark(Work::Other);
         self.client.close_all();
         let (moment, occasion) = (self.inputs.stop_at(point), self.inputs.occasion());
-        // A timer may be about to save the app's state.
-        if self.inputs.agenda().is_agreed() {
-            let app = (&*self.client, &mut self.inputs);
-            timers::fire(app, (&moment, occasion), Step::Stop, self.app.timeout).await;
-        }
+        let is_agreed = self.inputs.agenda().is_agreed();
+        let app = (&*self.client, &mut self.inputs);
+        let is_prepared = !is_agreed
+            || (timers::fire(app, (&moment, occasion), Step::Stop, self.app.timeout).await).is_ok();
         self.inputs.interrupt(&moment);
+        is_prepared
     }
 
     /// Sets the time and randomness of the next call.
@@ -386,26 +387,35 @@ impl Caller {
         self.announced = Some((moment, occasion));
     }
 
-    /// Fires the timers that are due before a call. Returns what the app has reported of them.
-    pub(crate) async fn fire_timers(&mut self, moment: &Moment, occasion: Occasion) -> Agenda {
+    /// Fires the timers that are due at a moment without a call. The next call meets any failure again.
+    pub(crate) async fn pass_to(&mut self, moment: &Moment, occasion: Occasion) {
         let agenda = self.inputs.agenda();
+        let _ = self.fire_timers(agenda, moment, occasion).await;
+    }
+
+    async fn fire_timers(
+        &mut self,
+        agenda: Agenda,
+        moment: &Moment,
+        occasion: Occasion,
+    ) -> Result<(), CallFailure> {
         self.client.note_timers(agenda.is_agreed());
-        if agenda.is_agreed() && agenda.stepped() < moment.millis() {
-            let step = if self.has_watcher() {
-                Step::TimedCall
-            } else {
-                Step::Call
-            };
-            let app = (&*self.client, &mut self.inputs);
-            Box::pin(timers::fire(
-                app,
-                (moment, occasion),
-                step,
-                self.app.timeout,
-            ))
-            .await;
+        if !agenda.is_agreed() || agenda.stepped() >= moment.millis() {
+            return Ok(());
         }
-        agenda
+        let step = if self.has_watcher() {
+            Step::TimedCall
+        } else {
+            Step::Call
+        };
+        let app = (&*self.client, &mut self.inputs);
+        Box::pin(timers::fire(
+            app,
+            (moment, occasion),
+            step,
+            self.app.timeout,
+        ))
+        .await
     }
 
     /// Fires the timers that preceded a call which a replay omits.
@@ -415,7 +425,7 @@ impl Caller {
         if self.inputs.agenda().is_agreed() && !self.is_for_reader(item) && is_admitted() {
             self.wait_until_idle().await;
             let stamp = Stamp::of_call(call.batch, item.place, call.ordinal);
-            (self.fire_timers(&stamp.moment(&self.inputs), occasion)).await;
+            self.pass_to(&stamp.moment(&self.inputs), occasion).await;
         }
     }
 
@@ -544,7 +554,13 @@ impl Caller {
             self.serving.begin(ordinal);
         }
         let (moment, occasion) = self.announced.take().expect("each call is announced");
-        let agenda = self.fire_timers(&moment, occasion).await;
+        let agenda = self.inputs.agenda();
+        // The clock of an app that has just been restarted must not pass the calls that it still lacks.
+        let is_new = agenda.is_agreed() && agenda.stepped() == 0;
+        if is_new && !Callee::new(&self.instances, instance).is_current() {
+            return Err(CallFailure::InstanceChanged);
+        }
+        self.fire_timers(agenda, &moment, occasion).await?;
         self.inputs.enter(&moment, occasion);
         let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));
         let (sent_to, late_timeout) = (instance.clone(), self.late_timeout);

@@ -46,6 +46,9 @@ pub(crate) enum CallFailure {
     /// it may have been executed in part.
     #[error("the app did not get the outcome of an outcall")]
     WithoutOutcome,
+    /// The timers that precede the call may have fired in part, and no other ever will.
+    #[error("the process `byz-timers`, which fires the app's timers, has ended or hangs")]
+    WithoutTimers,
     /// A worker of an app with readers has died within a transaction, which no reader can roll back.
     #[error("a process of the app ended within a transaction, and left {}", byzantine_status::inert(&.0.to_string_lossy()))]
     Unfinished(std::path::PathBuf),
@@ -112,11 +115,15 @@ impl CallFailure {
 
     /// Whether it says nothing about the call, so that it uses up none of its attempts.
     pub(crate) fn is_blameless(&self) -> bool {
-        !self.may_have_run()
-            || matches!(
-                self,
-                Self::BodyUnreadable(_) | Self::OnReuse | Self::WithoutOutcome
-            )
+        !self.may_have_run() || matches!(self, Self::BodyUnreadable(_)) || self.needs_rebuild()
+    }
+
+    /// Whether the app's state is unknown, for a reason that the call has no part in.
+    pub(crate) const fn needs_rebuild(&self) -> bool {
+        matches!(
+            self,
+            Self::OnReuse | Self::WithoutOutcome | Self::WithoutTimers
+        )
     }
 
     /// Whether the app may have executed the call.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use byzantine_base::runtime::app_timers::Step;
 
 use super::client::AppClient;
+use super::failure::CallFailure;
 use crate::determinism::{Inputs, Moment, Occasion};
 
 /// How much longer than `app.timeout` a step may take. Its watcher keeps to the timeout itself,
@@ -12,30 +13,34 @@ use crate::determinism::{Inputs, Moment, Occasion};
 const GRACE: Duration = Duration::from_secs(5);
 
 /// Fires the timers that are due at `moment`, with its time and random numbers of their own.
+///
+/// # Errors
+/// The app still runs, and the process that fires them does not. If the app is down too, what follows
+/// finds that out.
 pub(super) async fn fire(
     (client, inputs): (&AppClient, &mut Inputs),
     (moment, occasion): (&Moment, Occasion),
     step: Step,
     timeout: Duration,
-) {
-    // The rest of a start must not depend on when the first call comes. The call reports a failure.
+) -> Result<(), CallFailure> {
+    // The rest of a start must not depend on when the first call comes.
     if inputs.agenda().stepped() == 0 && Box::pin(client.wait_until_loaded()).await.is_err() {
-        return;
+        return Ok(());
     }
     inputs.enter(&inputs.timers_before(moment), occasion);
-    match tokio::time::timeout(timeout + GRACE, client.timers().step(step)).await {
+    let stepped = tokio::time::timeout(timeout + GRACE, client.timers().step(step)).await;
+    inputs.leave();
+    match stepped {
         Ok(Ok(true)) => {}
         Ok(Ok(false)) => {
             if let Some(trouble) = inputs.agenda().trouble() {
                 tracing::warn!("{trouble}");
             }
         }
-        Err(_) => tracing::warn!("the app's process `byz-timers` does not reply; restart the app"),
-        Ok(Err(error)) => tracing::warn!(
-            %error,
-            "cannot fire the app's timers, because its process `byz-timers` has ended; restart the \
-             app, if that still runs"
-        ),
+        _ if inputs.agenda().is_agreed() && Box::pin(client.listens()).await.is_ok() => {
+            return Err(CallFailure::WithoutTimers);
+        }
+        _ => {}
     }
-    inputs.leave();
+    Ok(())
 }

@@ -42,7 +42,7 @@ use super::placement::Placement;
 use super::stops::{Occasion, Stops, Verdict};
 use crate::ExecutorParts;
 use crate::app::command::CommandFiles;
-use crate::app::failure::ReplayError;
+use crate::app::failure::{CallFailure, ReplayError};
 use crate::app::health::Health;
 use crate::app::instance::Instance;
 use crate::app::probe::LONGEST_PAUSE;
@@ -72,7 +72,7 @@ pub(super) const RESTORE_PAUSE: Duration = Duration::from_secs(2);
 pub(super) enum StopFailure {
     /// The app exited by itself, perhaps because of its last call.
     Crashed,
-    /// The app was stopped, but left no usable files or did not start again.
+    /// The app could not stop in order, left no usable files or did not start again.
     Unusable,
 }
 
@@ -580,9 +580,11 @@ impl Lifecycle {
             && !directory.placement.schedule().is_exact();
         let ordinal = stop_ordinal(point.ordinal, is_repeated);
         directory.stop_readers().await;
-        self.app
-            .prepare_stop(RestartPoint { ordinal, ..point })
-            .await;
+        let prepared = self.app.prepare_stop(RestartPoint { ordinal, ..point });
+        if !prepared.await {
+            tracing::warn!("restarting the app, because {}", CallFailure::WithoutTimers);
+            return Err(StopFailure::Unusable);
+        }
         let ended = directory
             .supervisor
             .terminate(directory.stops.grace())

@@ -24,6 +24,9 @@ const FAILED_ON_REUSE: &str = "A call failed on a reused connection, and may hav
 const WITHOUT_OUTCOME: &str = "The app did not get the outcome of an outcall. \
     Restart the app: it is rebuilt by replay.";
 
+const WITHOUT_TIMERS: &str = "The process `byz-timers`, which fires the app's timers, has ended or \
+    hangs. Restart the app: it is rebuilt by replay.";
+
 pub(super) const WITHOUT_FAILED_WRITES: &str = "The replay depends on writes that had failed. \
     Restart the app: it is rebuilt with only those that had taken effect.";
 
@@ -86,7 +89,7 @@ impl Lifecycle {
                 self.phase.enter(Phase::Halted { instance });
             }
             ReplayError::Call(CallFailure::Hung) => self.restart_hung(instance).await,
-            ReplayError::Call(failure @ (CallFailure::OnReuse | CallFailure::WithoutOutcome)) => {
+            ReplayError::Call(failure) if failure.needs_rebuild() => {
                 self.doubt(instance, &failure).await;
             }
             error => self.replay_failed(instance, &error).await,
@@ -168,6 +171,7 @@ impl Lifecycle {
         if self.app.kind().is_replayed() {
             let detail = match why {
                 CallFailure::OnReuse => FAILED_ON_REUSE,
+                CallFailure::WithoutTimers => WITHOUT_TIMERS,
                 _ => WITHOUT_OUTCOME,
             };
             self.restart(instance, detail).await;

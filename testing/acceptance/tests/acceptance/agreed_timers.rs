@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use byzantine_harness::eventually::{DEADLINE, until};
 use byzantine_harness::exchange::Http;
+use byzantine_harness::group::pid;
 use byzantine_harness::outcalls::{self, Payer};
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::service::Part;
@@ -20,7 +21,6 @@ const NODE: [&str; 2] = ["node", "app.mjs"];
 const THREADS: [&str; 2] = ["python3", "threads.py"];
 const ASYNCIO: [&str; 2] = ["python3", "loop.py"];
 const HABITS: [&str; 2] = ["python3", "habits.py"];
-const JAVA: [&str; 2] = ["java", "App.java"];
 
 /// Longer than a session of these apps.
 const EXPIRED: Duration = Duration::from_secs(2);
@@ -42,7 +42,12 @@ async fn asyncio_runs_alike_everywhere() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_scheduled_executor_runs_alike_everywhere() {
-    jobs_run_alike(&JAVA).await;
+    let classes = tempfile::tempdir().unwrap();
+    let classes = classes.path().to_str().unwrap();
+    let mut javac = Command::new("javac");
+    javac.args(["-d", classes]).arg(project().join("App.java"));
+    assert!(javac.status().unwrap().success());
+    jobs_run_alike(&["java", "-cp", classes, "App"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -55,6 +60,32 @@ async fn a_restart_revives_no_session() {
     service.start().await;
     assert_eq!(post(&service, &session).await, "false");
     service.stop().await;
+}
+
+/// No peer could outvote the only replica.
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_that_has_lost_the_process_of_its_timers_is_rebuilt() {
+    for (state, takes_snapshot) in [("memory", false), ("directory", false), ("directory", true)] {
+        let launch = launch(&NODE, "3600000").with_options(&["--faults=0", "--state", state]);
+        let mut service = launch.prepare().await;
+        service.expect_replicas(1);
+        service.start().await;
+        let token = post(&service, "/login").await;
+        let app = service.pid(0, Part::App).unwrap();
+        let watcher = std::fs::read_to_string(format!("/proc/{app}/task/{app}/children")).unwrap();
+        kill(pid(watcher.trim().parse().unwrap()), Signal::SIGKILL).unwrap();
+        sleep(EXPIRED).await;
+        if takes_snapshot {
+            let snapshot = byz(["snapshot", "--data", service.data().to_str().unwrap()]);
+            assert_eq!(snapshot.code, Some(0), "{snapshot:#?}");
+        }
+        let stored = post(&service, "/").await;
+        assert!(
+            stored.starts_with(&format!("1 {token}")),
+            "{state}: {stored}"
+        );
+        service.stop().await;
+    }
 }
 
 /// The harness would not wait an hour for the replay.
