@@ -29,6 +29,7 @@ enum member_role { NO_SERVER, SERVER, SUPERVISOR };
 struct member {
     _Atomic int32_t process;
     _Atomic uint8_t role, is_stopping;
+    _Atomic uint16_t contenders; // the threads of a JVM that wait for a mutex
 };
 
 /// The work of a timer has outlasted `app.timeout`, or has ended the server.

@@ -152,6 +152,18 @@ WRAP(int, pthread_cond_clockwait, pthread_cond_t *condition, pthread_mutex_t *mu
     return signaled(condition, timer, error, until.ns);
 }
 
+/// A thread of the JVM that waits for a compiler's lock looks idle, and is not.
+WRAP(int, pthread_mutex_lock, pthread_mutex_t *mutex) {
+    __auto_type original = ORIGINAL(pthread_mutex_lock);
+    if (!(has_agreed_timers() & JAVA)) return original(mutex);
+    int error = LOOK_UP("pthread_mutex_trylock", pthread_mutex_trylock)(mutex);
+    if (error != EBUSY) return error;
+    note_contender(1);
+    error = original(mutex);
+    note_contender(-1);
+    return error;
+}
+
 WRAP(int, pthread_mutex_timedlock, pthread_mutex_t *mutex, const struct timespec *deadline) {
     __auto_type original = WAITING(pthread_mutex_timedlock);
     if (!deadline) return original(mutex, NULL);

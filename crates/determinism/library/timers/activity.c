@@ -23,8 +23,8 @@ enum { BACKGROUND_TICKS = 10 };
 /// While a thread that does not count is running, so many looks in a row must find the others asleep.
 enum { QUIET_LOOKS = 4 };
 
-/// A background thread that has lost its processor may hold a lock for which the app waits. It has released that
-/// after running for this many ns.
+/// The app may wait for a background thread that holds a lock of the C library, which counts no contenders. That
+/// thread has released it after running for this many ns.
 enum { LONGEST_LOCK = 500000 };
 
 static struct known {
@@ -38,7 +38,7 @@ static struct known {
 
 /// The processes of the last look, in the order in which it met them.
 static int32_t processes[PROCESSES];
-static int known_count, process_count, excused, is_granting, may_block, skips_helpers;
+static int known_count, process_count, excused, is_granting, may_block, skips_helpers, has_background;
 /// A lull is a time in which no thread of the app is seen to run.
 static uint64_t looks, grants, lulls;
 
@@ -131,7 +131,8 @@ static int is_thread_busy(long directory, const char *name, enum excuse accepted
     thread->role = own_name ? role_of_thread(own_name + 1) : APP_THREAD;
     const char *fields = after_name(text);
     int busy = thread->role <= HELPER_THREAD && is_running(fields) && is_busy(thread, fields, accepted, given);
-    if (thread->role == BACKGROUND_THREAD && is_running(fields)) may_block |= may_hold_lock(thread, directory, name);
+    if (thread->role == BACKGROUND_THREAD && is_running(fields))
+        has_background = 1, may_block |= may_hold_lock(thread, directory, name);
     if (!busy && thread->role == APP_THREAD && read_text(thread->children, text, sizeof text) > 0)
         for (const char *next = text; *next; next += *next != 0) add_process(take_number(&next));
     if (thread == &spare) close_files(thread);
@@ -196,15 +197,16 @@ static int is_app_busy(struct agenda *agenda, enum excuse accepted, enum excuse 
     if (!own) own = SYSTEM(getpid);
     static uint64_t events;
     if (events != agenda->waits + agenda->turn) events = agenda->waits + agenda->turn, lulls++;
-    looks++, process_count = excused = may_block = 0;
+    looks++, process_count = excused = may_block = has_background = 0;
     add_process(agenda->first);
-    for (int i = 0; i < MEMBERS; i++)
-        if (agenda->members[i].process) add_process(agenda->members[i].process);
+    int contenders = 0;
+    for (struct member *member = agenda->members; member < agenda->members + MEMBERS; member++)
+        if (member->process) add_process(member->process), contenders += member->contenders;
     for (int i = 0; i < process_count; i++)
         if (processes[i] == own) processes[i--] = processes[--process_count];
         else if (is_process_busy(agenda, i, accepted, given)) return lulls++, 1;
     forget_ended_threads();
-    return may_block;
+    return may_block || (has_background && contenders);
 }
 
 /// Changes whenever a thread of the last look's processes has run and gone to sleep.
@@ -262,6 +264,6 @@ int has_members(struct agenda *agenda) {
     int any = 0;
     for (struct member *member = agenda->members; member < agenda->members + MEMBERS; member++)
         if (member->process && is_alive(member->process)) any = 1;
-        else if (member->process) member->process = member->role = member->is_stopping = 0;
+        else if (member->process) member->process = member->role = member->is_stopping = member->contenders = 0;
     return any;
 }

@@ -91,6 +91,8 @@ void note_stop(void) {
     wake_watcher(agenda);
 }
 
+void note_contender(int change) { member->contenders += change; }
+
 static void note_supervisor(void) {
     join();
     if (parent->role == NO_SERVER) parent->role = SUPERVISOR;

@@ -30,6 +30,9 @@ void uncount_timer_reading(void);
 /// Records that this thread has set a `timerfd` to expire in `ns`, or has cleared it with 0.
 void note_timer_file(int file, int64_t ns);
 
+/// Records that this thread begins (1) or ends (-1) a wait for a mutex.
+void note_contender(int change);
+
 /// Lets time pass for the app, because this process was told to stop. A signal handler may call it.
 void note_stop(void);
 
