@@ -32,15 +32,15 @@ static struct known {
     uint64_t look, grant;    // the last look that met it, and the last grant during which it ran
     uint64_t ticks;          // its processor time when it was first found running then
     uint64_t lull, ran;      // of a background thread: the last lull in which it ran, and its ns until then
+    uint64_t at_work;        // of a background thread: the last look that found it running
     enum thread_role role;
     enum excuse excuse;
 } known[KNOWN_THREADS];
 
 /// The processes of the last look, in the order in which it met them.
 static int32_t processes[PROCESSES];
-static int known_count, process_count, excused, is_granting, may_block, skips_helpers, has_background;
-/// A lull is a time in which no thread of the app is seen to run.
-static uint64_t looks, grants, lulls;
+static int known_count, process_count, excused, is_granting, skips_helpers, has_background;
+static uint64_t looks, grants;
 
 // ---- Threads ----
 
@@ -92,17 +92,6 @@ static void add_process(int32_t id) {
 /// A thread that waits for a disk, or that a signal has stopped, will go on.
 static int is_running(const char *fields) { return *fields == 'R' || *fields == 'D' || (*fields | 0x20) == 't'; }
 
-static int may_hold_lock(struct known *thread, long directory, const char *name) {
-    char text[128];
-    const char *digits = text;
-    long file = open_of(directory, name, "/schedstat");
-    read_text(file, text, sizeof text);
-    SYSTEM(close, file);
-    uint64_t ran = take_number(&digits);
-    if (thread->lull != lulls) thread->lull = lulls, thread->ran = ran;
-    return ran && ran - thread->ran < LONGEST_LOCK;
-}
-
 /// `given` is the excuse that a running thread gets at once.
 static int is_busy(struct known *thread, const char *fields, enum excuse accepted, enum excuse given) {
     if (thread->grant != grants) thread->grant = grants, thread->ticks = ticks_of(fields);
@@ -131,8 +120,7 @@ static int is_thread_busy(long directory, const char *name, enum excuse accepted
     thread->role = own_name ? role_of_thread(own_name + 1) : APP_THREAD;
     const char *fields = after_name(text);
     int busy = thread->role <= HELPER_THREAD && is_running(fields) && is_busy(thread, fields, accepted, given);
-    if (thread->role == BACKGROUND_THREAD && is_running(fields))
-        has_background = 1, may_block |= may_hold_lock(thread, directory, name);
+    if (thread->role == BACKGROUND_THREAD && is_running(fields)) has_background = 1, thread->at_work = looks;
     if (!busy && thread->role == APP_THREAD && read_text(thread->children, text, sizeof text) > 0)
         for (const char *next = text; *next; next += *next != 0) add_process(take_number(&next));
     if (thread == &spare) close_files(thread);
@@ -153,6 +141,34 @@ static long open_in_proc(int32_t process, const char *name) {
     char path[DIGITS + 16];
     append(append_number(append(path, "/proc/"), process), name);
     return SYSTEM(openat, AT_FDCWD, path, O_RDONLY);
+}
+
+/// The processor time of a thread in ns, or 0 if the kernel does not count it.
+static uint64_t time_of(const struct known *thread) {
+    char text[128];
+    const char *digits = text;
+    long file = open_in_proc(thread->id, "/schedstat");
+    read_text(file, text, sizeof text);
+    SYSTEM(close, file);
+    return take_number(&digits);
+}
+
+/// Whether a background thread that the last look has found running may hold a lock of the C library.
+static int may_hold_lock(void) {
+    // A lull is a time in which no thread of the app runs. One may have run between any two looks.
+    static uint64_t lulls, last_sum;
+    uint64_t sum = 0;
+    int may_hold = 0;
+    for (struct known *thread = known; thread < known + known_count; thread++)
+        if (thread->role <= HELPER_THREAD && thread->excuse == NO_EXCUSE) sum += time_of(thread);
+    if (sum != last_sum) last_sum = sum, lulls++;
+    for (struct known *thread = known; thread < known + known_count; thread++) {
+        if (thread->at_work != looks) continue;
+        uint64_t ran = time_of(thread);
+        if (thread->lull != lulls) thread->lull = lulls, thread->ran = ran;
+        may_hold |= ran && ran - thread->ran < LONGEST_LOCK;
+    }
+    return may_hold;
 }
 
 /// Returns the directory of a process's threads, which stays open for the first few processes.
@@ -195,18 +211,16 @@ static int is_process_busy(struct agenda *agenda, int position, enum excuse acce
 static int is_app_busy(struct agenda *agenda, enum excuse accepted, enum excuse given) {
     static int32_t own;
     if (!own) own = SYSTEM(getpid);
-    static uint64_t events;
-    if (events != agenda->waits + agenda->turn) events = agenda->waits + agenda->turn, lulls++;
-    looks++, process_count = excused = may_block = has_background = 0;
+    looks++, process_count = excused = has_background = 0;
     add_process(agenda->first);
     int contenders = 0;
     for (struct member *member = agenda->members; member < agenda->members + MEMBERS; member++)
         if (member->process) add_process(member->process), contenders += member->contenders;
     for (int i = 0; i < process_count; i++)
         if (processes[i] == own) processes[i--] = processes[--process_count];
-        else if (is_process_busy(agenda, i, accepted, given)) return lulls++, 1;
+        else if (is_process_busy(agenda, i, accepted, given)) return 1;
     forget_ended_threads();
-    return may_block || (has_background && contenders);
+    return has_background && (contenders || may_hold_lock());
 }
 
 /// Changes whenever a thread of the last look's processes has run and gone to sleep.
@@ -235,7 +249,7 @@ int is_idle(struct agenda *agenda, enum excuse accepted) {
     return 1;
 }
 
-void grant_background_work(int is_on) { is_granting = is_on, grants++, lulls++; }
+void grant_background_work(int is_on) { is_granting = is_on, grants++; }
 
 void excuse_running(struct agenda *agenda) { is_app_busy(agenda, ENDLESS_WORK, ENDLESS_WORK); }
 

@@ -33,6 +33,9 @@ static const int64_t STOP_PATIENCE = 2 * (int64_t)NS_PER_S;
 /// Calls of `pass_time` that are further apart belong to different waits for the app.
 static const int64_t GAP = 250 * NS_PER_MS;
 
+/// A thread that has not left its wait this long after its timer has fired may never do so.
+static const int64_t LONGEST_WAKING = 250 * NS_PER_MS;
+
 enum { LONGEST_PAUSE_MS = 10 };
 
 static int64_t real_now(void) { return real_ns(CLOCK_MONOTONIC); }
@@ -69,8 +72,14 @@ static void interrupt(struct timer *timer) {
     if (SYSTEM(tgkill, timer->process, timer->thread, TIMER_SIGNAL) == -ESRCH) timer->state = TIMER_FREE;
 }
 
+static struct {
+    const struct timer *timer;
+    int64_t at; // a real time
+} last_fired;
+
 static void fire(struct agenda *agenda, struct timer *timer) {
     int32_t set = TIMER_SET;
+    last_fired.timer = timer, last_fired.at = real_now();
     agenda->turn++;
     if (__atomic_compare_exchange_n((int32_t *)&timer->state, &set, TIMER_FIRED, 0, __ATOMIC_SEQ_CST, __ATOMIC_SEQ_CST))
         interrupt(timer);
@@ -84,9 +93,15 @@ static int repeat_signals(struct agenda *agenda) {
     return any;
 }
 
+/// A thread that repeats its wait with a past deadline still sleeps until the kernel's next timer interrupt.
+static int is_at_rest(struct agenda *agenda, enum excuse accepted) {
+    int is_waking = last_fired.timer && last_fired.timer->state == TIMER_FIRED;
+    return !(is_waking && real_now() < last_fired.at + LONGEST_WAKING) && is_idle(agenda, accepted);
+}
+
 /// Waits until the app is idle, and returns false if it is still busy at the real time `limit`.
 static int settle(struct agenda *agenda, enum excuse accepted, int64_t limit) {
-    for (int64_t pause = 20 * NS_PER_US; !is_idle(agenda, accepted); pause = pause < NS_PER_MS ? 2 * pause : pause) {
+    for (int64_t pause = 20 * NS_PER_US; !is_at_rest(agenda, accepted); pause = pause < NS_PER_MS ? 2 * pause : pause) {
         if (real_now() >= limit) return 0;
         SYSTEM(nanosleep, &(struct timespec){.tv_nsec = pause}, NULL);
     }
@@ -266,7 +281,7 @@ int pass_time(struct page *page, int is_stop) {
     if (left > 3 * NS_PER_MS) return pause_for(left - 3 * NS_PER_MS);
 
     uint64_t waits = agenda->waits;
-    if (!is_idle(agenda, BACKGROUND_WORK)) return pause_for(stood / 8);
+    if (!is_at_rest(agenda, BACKGROUND_WORK)) return pause_for(stood / 8);
     stretch.idle_at = waits + 1;
     // The sidecar must have asked again since the app became idle. Its response may be waiting to be read.
     if (left > 0 || was_idle_at != agenda->waits + 1 || timer != first_due(agenda, INT64_MAX)) return 1;

@@ -1,6 +1,7 @@
 // The app's side of agreed timers: one monotonic clock for all threads, and waits that only the watcher ends.
 #include "timers.h"
 
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 
@@ -254,5 +255,8 @@ int has_expired(struct timer *timer) {
     if (SYSTEM(timerfd_gettime, thread.file, &setting)) return 0;
     setting.it_value = (struct timespec){.tv_nsec = 1};
     SYSTEM(timerfd_settime, thread.file, TIMER_ABSTIME, &setting, NULL);
+    // That takes an interrupt, and a thread that slept until then would look idle.
+    for (int64_t limit = real_ns(CLOCK_MONOTONIC) + 10 * NS_PER_MS; real_ns(CLOCK_MONOTONIC) < limit;)
+        if (SYSTEM(ppoll, &((struct pollfd){thread.file, POLLIN, 0}), 1, &(struct timespec){})) break;
     return 0;
 }
