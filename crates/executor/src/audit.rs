@@ -51,6 +51,7 @@ pub struct Rerun {
     chain: Chain,
     /// The last call before the start of the running app.
     started_after: u64,
+    may_lack_save: bool,
     instance: Option<Instance>,
     /// The caller for the app's reader, and the reader instance that has started last.
     reader: Option<(Caller, Option<Instance>)>,
@@ -104,6 +105,7 @@ impl Rerun {
             directory,
             chain: chain.clone(),
             started_after: 0,
+            may_lack_save: false,
             instance: None,
             reader: None,
         };
@@ -206,8 +208,20 @@ impl Rerun {
             time: batch.times.of(ordinal).millis(),
             request: for_sidecars(item, &self.chain),
         })?;
-        self.app.prepare_stop(point).await;
+        self.prepare_stop(point).await;
         Some(point)
+    }
+
+    async fn prepare_stop(&mut self, point: RestartPoint) {
+        self.may_lack_save |= !self.app.prepare_stop(point).await;
+    }
+
+    /// An app whose files may lack a save proves nothing about the replicas.
+    fn check_saves(&self) -> Result<(), String> {
+        if self.may_lack_save {
+            return Err(CallFailure::WithoutTimers.to_string());
+        }
+        Ok(())
     }
 
     /// Takes a snapshot of the stopped app's files at `point`, as a replica does, and prepares the
@@ -236,13 +250,13 @@ impl Rerun {
 
     /// Leaves a call out, as the replicas' replays do.
     pub async fn omit(&mut self, batch: &Execution, item: &ExecutionItem) {
-        if let Some(ordinal) = ordinal(item) {
+        if let Some((ordinal, instance)) = ordinal(item).zip(self.instance.as_ref()) {
             let call = OrderedCall {
                 batch,
                 item,
                 ordinal,
             };
-            self.app.omit(call, Occasion::Replay).await;
+            self.app.omit(call, instance, Occasion::Replay).await;
         }
     }
 
@@ -255,6 +269,7 @@ impl Rerun {
         batch: &Execution,
         item: &ExecutionItem,
     ) -> Result<Answer, String> {
+        self.check_saves()?;
         let (app, instance) = match &mut self.reader {
             Some((reader, instance)) if self.app.is_for_reader(item) => {
                 let is_separate = self.app.separates_readers(batch.sequence);

@@ -303,7 +303,7 @@ impl Replayer {
                     None => self.replay_call(replay, call).await?,
                 }
             } else if self.kind_of(item) != Kind::Vote {
-                Box::pin(replay.app.omit(call.ordered, occasion)).await;
+                Box::pin(replay.app.omit(call.ordered, replay.instance, occasion)).await;
             }
             (replay.passed)(ordinal);
             self.pause_after(replay, item, ordinal).await?;

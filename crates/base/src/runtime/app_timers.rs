@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+use byzantine_determinism::timers::{Agenda, socket};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tokio::task::yield_now;
@@ -25,6 +26,9 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// The pause between looks at an outcall that is in progress.
 const OUTCALL_PAUSE: Duration = Duration::from_millis(1);
+
+/// The pause between checks that the process which fires the timers still runs.
+const LOSS_PAUSE: Duration = Duration::from_millis(500);
 
 /// How long a step waits for the refusal of a timer's outcall.
 const OUTCALL_LIMIT: Duration = Duration::from_secs(1);
@@ -60,6 +64,7 @@ pub enum Step {
 pub struct AppTimers(Option<Arc<Shared>>);
 
 struct Shared {
+    page: PathBuf,
     socket: PathBuf,
     /// The connection of the last command, if that has its reply.
     connection: Mutex<Option<UnixStream>>,
@@ -74,7 +79,8 @@ impl AppTimers {
     /// Those of the app that uses `page`, which may turn out to have none.
     pub fn of(page: &Path) -> Self {
         Self(Some(Arc::new(Shared {
-            socket: byzantine_determinism::timers::socket(page),
+            page: page.to_owned(),
+            socket: socket(page),
             connection: Mutex::default(),
             turn: tokio::sync::Mutex::default(),
             outcalls: OnceLock::new(),
@@ -114,6 +120,25 @@ impl AppTimers {
     /// Lets time pass for the app until `work`, which waits for it, has ended.
     pub async fn during<T>(&self, work: impl Future<Output = T>) -> T {
         self.passing(PASS, work).await
+    }
+
+    /// Ends if the process that fires the timers has been killed. The end of the whole app shows earlier,
+    /// on its connections.
+    pub async fn lost(&self) {
+        let Some(shared) = &self.0 else {
+            return std::future::pending().await;
+        };
+        let mut is_gone = false;
+        loop {
+            sleep(LOSS_PAUSE).await;
+            let was_gone = is_gone;
+            let connected = Box::pin(unix_socket::connect(&shared.socket)).await;
+            is_gone = connected.is_err_and(|it| it.kind() == io::ErrorKind::ConnectionRefused)
+                && Agenda::at(&shared.page).is_agreed();
+            if was_gone && is_gone {
+                return;
+            }
+        }
     }
 
     /// Waits between two checks of an app that does not listen, and may need its timers to do so.

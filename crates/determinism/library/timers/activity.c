@@ -256,7 +256,7 @@ void excuse_running(struct agenda *agenda) { is_app_busy(agenda, ENDLESS_WORK, E
 int has_excused(void) { return excused; }
 
 /// The first thread of a process is a zombie while the others still run.
-static int is_alive(int32_t process) {
+int is_alive(int32_t process) {
     enum { THREAD_COUNT = 17 };
     char text[1024];
     long file = open_in_proc(process, "/stat");

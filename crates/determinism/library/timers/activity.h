@@ -23,6 +23,8 @@ void excuse_running(struct agenda *agenda);
 /// Whether the last look has met a running thread with an excuse.
 int has_excused(void);
 
+int is_alive(int32_t process);
+
 /// Whether a member that has accepted connections has ended.
 int has_server_ended(struct agenda *agenda);
 

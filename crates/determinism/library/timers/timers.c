@@ -71,6 +71,7 @@ void agree_on_timers(enum runtime runtime) {
     if (!page || !page->start.time || getenv("BYZANTINE_READER")) return;
     // A program that the app runs for a request brings no watcher, which would live for another time on each replica.
     if (!page->starting && !page->agenda.watcher) return;
+    forget_dead_watcher(page);
     agenda = &page->agenda;
     join();
     // The program that this one has replaced may have had threads.
@@ -106,6 +107,7 @@ void note_listening(int file) {
     if (!page || SYSTEM(getsockname, file, &address, &length)) return;
     int is_app = loopback_port() ? has_port(&address, length, loopback_port()) : address.v4.sin_family != AF_UNIX;
     if (is_app) page->agenda.listened_at = real_ns(CLOCK_MONOTONIC);
+    if (is_app) forget_dead_watcher(page);
     if (runtimes) note_supervisor();
 }
 

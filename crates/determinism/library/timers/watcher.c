@@ -16,6 +16,8 @@
 #include "../common/system.h"
 #include "../common/watchers.h"
 #include "../process/real_clock.h"
+#include "../process/shared_page.h"
+#include "../process/symbols.h"
 #include "activity.h"
 #include "scheduler.h"
 
@@ -98,6 +100,9 @@ static _Noreturn void watch(struct page *page, long listener) {
     struct pollfd sources[SOURCES];
     for (int i = 0; i < SOURCES; i++) sources[i] = (struct pollfd){-1, POLLIN, 0};
     SYSTEM(prctl, PR_SET_NAME, TIMER_WATCHER);
+    // It must outlive a helper of the app's start whose process group is killed, as `timeout` does.
+    const long group = SYSTEM(getpgid, page->agenda.first);
+    SYSTEM(setpgid, 0, group);
     SYSTEM(prctl, PR_SET_TIMERSLACK, NS_PER_US);
     sources[LISTENER].fd = close_all_but(listener);
     sources[SIGNALS].fd = take_signals();
@@ -131,6 +136,19 @@ static int has_own_proc(void) {
     char link[DIGITS + 1] = {0};
     const char *digits = link;
     return SYSTEM(readlinkat, AT_FDCWD, "/proc/self", link, DIGITS) > 0 && (long)take_number(&digits) == SYSTEM(getpid);
+}
+
+void forget_dead_watcher(struct page *page) {
+    struct agenda *agenda = &page->agenda;
+    int32_t watcher = agenda->watcher;
+    if (page->starting && watcher > 0 && has_own_proc() && !is_alive(watcher) && !has_members(agenda))
+        replace_watcher(agenda, watcher, 0);
+}
+
+/// An app may kill all its child processes, to cancel a job.
+WRAP(int, kill, pid_t process, int signal) {
+    struct page *page = signal == SIGKILL || signal == SIGSTOP ? shared_with(AGREED_TIMERS) : NULL;
+    return page && process > 0 && process == page->agenda.watcher ? 0 : ORIGINAL(kill)(process, signal);
 }
 
 int ensure_watcher(struct page *page, const char *path) {

@@ -418,11 +418,20 @@ impl Caller {
         .await
     }
 
+    /// Whether the agenda is that of an app which has just replaced `instance`. Its clock must not pass the
+    /// calls that it still lacks.
+    fn has_successor(&self, agenda: Agenda, instance: &Instance) -> bool {
+        let is_new = agenda.is_agreed() && agenda.stepped() == 0;
+        is_new && !Callee::new(&self.instances, instance).is_current()
+    }
+
     /// Fires the timers that preceded a call which a replay omits.
-    pub(crate) async fn omit(&mut self, call: OrderedCall<'_>, occasion: Occasion) {
+    pub(crate) async fn omit(&mut self, call: OrderedCall<'_>, to: &Instance, occasion: Occasion) {
+        let agenda = self.inputs.agenda();
+        let has_timers = agenda.is_agreed() && !self.has_successor(agenda, to);
         let (item, rules) = (call.item, self.rules(call.item.place));
         let is_admitted = || rules.responder.admit(item.place, &item.request).is_ok();
-        if self.inputs.agenda().is_agreed() && !self.is_for_reader(item) && is_admitted() {
+        if has_timers && !self.is_for_reader(item) && is_admitted() {
             self.wait_until_idle().await;
             let stamp = Stamp::of_call(call.batch, item.place, call.ordinal);
             self.pass_to(&stamp.moment(&self.inputs), occasion).await;
@@ -543,6 +552,10 @@ impl Caller {
         instance: &Instance,
         ordinal: u64,
     ) -> CallResult {
+        let agenda = self.inputs.agenda();
+        if self.has_successor(agenda, instance) {
+            return Err(CallFailure::InstanceChanged);
+        }
         // The outcalls of a late call must not meet the next request.
         let is_calling = request.attempt.as_ref().is_some_and(|it| it.is_calling());
         let harmless = self.kind() == StateKind::None || is_safe(request.method().as_str());
@@ -554,12 +567,6 @@ impl Caller {
             self.serving.begin(ordinal);
         }
         let (moment, occasion) = self.announced.take().expect("each call is announced");
-        let agenda = self.inputs.agenda();
-        // The clock of an app that has just been restarted must not pass the calls that it still lacks.
-        let is_new = agenda.is_agreed() && agenda.stepped() == 0;
-        if is_new && !Callee::new(&self.instances, instance).is_current() {
-            return Err(CallFailure::InstanceChanged);
-        }
         self.fire_timers(agenda, &moment, occasion).await?;
         self.inputs.enter(&moment, occasion);
         let (client, instances) = (Arc::clone(&self.client), Arc::clone(&self.instances));

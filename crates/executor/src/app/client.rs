@@ -308,7 +308,12 @@ impl AppClient {
             // Pinned here and boxed on its rare paths, so that each call copies little of this future.
             let exchange = pin!(self.exchange(outgoing, callee, &call, &mut earlier));
             let timers = self.timers_of_call();
-            (call.progress.within(limit, pin!(timers.during(exchange)))).await
+            let exchange = pin!(timers.during(exchange));
+            tokio::select! {
+                biased;
+                result = call.progress.within(limit, exchange) => result,
+                () = timers.lost() => return Err(CallFailure::WithoutTimers),
+            }
         };
         let failure = match result.map_err(|_| CallFailure::TimedOut)? {
             Ok(response) => return Ok(response),

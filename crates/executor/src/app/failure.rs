@@ -46,7 +46,7 @@ pub(crate) enum CallFailure {
     /// it may have been executed in part.
     #[error("the app did not get the outcome of an outcall")]
     WithoutOutcome,
-    /// The timers that precede the call may have fired in part, and no other ever will.
+    /// No timer of the app will fire again. The call may have been executed in part.
     #[error("the process `byz-timers`, which fires the app's timers, has ended or hangs")]
     WithoutTimers,
     /// A worker of an app with readers has died within a transaction, which no reader can roll back.

@@ -34,7 +34,7 @@ impl Rerun {
     pub async fn stop_before_pause(&mut self, pause: &Pause) -> Option<RestartPoint> {
         let (_, points) = self.directory.as_mut()?;
         let point = points.before_pause(pause)?;
-        self.app.prepare_stop(point).await;
+        self.prepare_stop(point).await;
         Some(point)
     }
 
@@ -45,14 +45,14 @@ impl Rerun {
         let is_idle = self.directory.as_ref().is_some_and(|it| !it.1.is_exact());
         let is_repeated = is_idle && point.ordinal == self.started_after;
         let ordinal = stop_ordinal(point.ordinal, is_repeated);
-        (self.app.prepare_stop(RestartPoint { ordinal, ..point })).await;
+        self.prepare_stop(RestartPoint { ordinal, ..point }).await;
         point
     }
 
     /// Like `stop_at`, for the run in which a new version has migrated the old one's files.
     pub async fn end_migration(&mut self, pause: &Pause) -> RestartPoint {
         let point = self.point_of(pause);
-        self.app.prepare_stop(point).await;
+        self.prepare_stop(point).await;
         point
     }
 
@@ -64,6 +64,7 @@ impl Rerun {
         settings: Option<&StateDirectory>,
         place: &Path,
     ) -> Result<HandedOver, String> {
+        self.check_saves()?;
         let point = self.point_of(pause);
         let store = Snapshots::open(place.join("snapshots")).map_err(|it| it.to_string())?;
         let Some(settings) = settings else {

@@ -62,28 +62,49 @@ async fn a_restart_revives_no_session() {
     service.stop().await;
 }
 
-/// No peer could outvote the only replica.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_app_that_has_lost_the_process_of_its_timers_is_rebuilt() {
-    for (state, takes_snapshot) in [("memory", false), ("directory", false), ("directory", true)] {
-        let launch = launch(&NODE, "3600000").with_options(&["--faults=0", "--state", state]);
-        let mut service = launch.prepare().await;
-        service.expect_replicas(1);
-        service.start().await;
+    for (state, when) in [
+        ("memory", "idle"),
+        ("memory", "call"),
+        ("directory", "stop"),
+    ] {
+        let mut service = alone(launch(&NODE, "3600000").with_options(&["--state", state])).await;
         let token = post(&service, "/login").await;
         let app = service.pid(0, Part::App).unwrap();
         let watcher = std::fs::read_to_string(format!("/proc/{app}/task/{app}/children")).unwrap();
-        kill(pid(watcher.trim().parse().unwrap()), Signal::SIGKILL).unwrap();
-        sleep(EXPIRED).await;
-        if takes_snapshot {
+        let lose = async {
+            sleep(EXPIRED / 4).await;
+            kill(pid(watcher.trim().parse().unwrap()), Signal::SIGKILL).unwrap();
+            sleep(EXPIRED).await;
+        };
+        let path = if when == "call" { "/sleep/2000" } else { "/" };
+        tokio::join!(lose, post(&service, path));
+        if when == "stop" {
             let snapshot = byz(["snapshot", "--data", service.data().to_str().unwrap()]);
             assert_eq!(snapshot.code, Some(0), "{snapshot:#?}");
         }
         let stored = post(&service, "/").await;
         assert!(
             stored.starts_with(&format!("1 {token}")),
-            "{state}: {stored}"
+            "{when}: {stored}"
         );
+        service.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_app_may_kill_its_children_and_a_helper_of_its_start() {
+    let helper = "timeout -s KILL 1 node -e 'for (;;);'";
+    for first in [format!("{helper} &"), format!("setsid -w {helper};")] {
+        let script = format!("{first} sleep 0.5; exec node app.mjs $0");
+        let mut service = alone(launch(&["sh", "-c", &script], "3600000")).await;
+        let token = post(&service, "/login").await;
+        post(&service, "/cancel").await;
+        sleep(EXPIRED).await;
+        let stored = post(&service, "/").await;
+        assert!(stored.starts_with(&format!("1 {token}")), "{stored}");
+        assert!(!service.logs().contains("byz-timers"), "{}", service.logs());
         service.stop().await;
     }
 }
@@ -100,12 +121,8 @@ async fn a_replay_does_not_wait_for_an_hour_of_timers() {
         .args(["-shared", "-fPIC", "-o"])
         .args([&library, &source]);
     assert!(compiler.status().unwrap().success());
-    let launch = launch(&NODE, "1000").with_options(&["--faults", "0"]);
-    let launch = launch.with_variable("LD_PRELOAD", library.to_str().unwrap());
-    let launch = launch.with_variable("AHEAD", ahead.to_str().unwrap());
-    let mut service = launch.prepare().await;
-    service.expect_replicas(1);
-    service.start().await;
+    let launch = launch(&NODE, "1000").with_variable("LD_PRELOAD", library.to_str().unwrap());
+    let mut service = alone(launch.with_variable("AHEAD", ahead.to_str().unwrap())).await;
     let (ahead, mut last) = (File::create(ahead).unwrap(), String::new());
     for second in 1..=SECONDS {
         ahead.set_len(second).unwrap();
@@ -368,6 +385,14 @@ fn project() -> PathBuf {
 /// `argument` is the period of the app's job in milliseconds, or its habit.
 fn launch(app: &[&str], argument: &str) -> Launch {
     Launch::command(&[app, &[argument]].concat()).in_project(&project())
+}
+
+/// Starts a single replica, which no peer can outvote.
+async fn alone(launch: Launch) -> Service {
+    let mut service = launch.with_options(&["--faults", "0"]).prepare().await;
+    service.expect_replicas(1);
+    service.start().await;
+    service
 }
 
 /// With a manifest that has these lines below `spec`. It lasts as long as the returned file.
