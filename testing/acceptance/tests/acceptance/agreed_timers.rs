@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use byzantine_harness::eventually::{DEADLINE, until};
+use byzantine_harness::eventually::{DEADLINE, until, within};
 use byzantine_harness::exchange::Http;
 use byzantine_harness::group::pid;
 use byzantine_harness::outcalls::{self, Payer};
@@ -109,7 +109,6 @@ async fn an_app_may_kill_its_children_and_a_helper_of_its_start() {
     }
 }
 
-/// The harness would not wait an hour for the replay.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replay_does_not_wait_for_an_hour_of_timers() {
     const SECONDS: u64 = 3600;
@@ -124,14 +123,22 @@ async fn a_replay_does_not_wait_for_an_hour_of_timers() {
     let launch = launch(&NODE, "1000").with_variable("LD_PRELOAD", library.to_str().unwrap());
     let mut service = alone(launch.with_variable("AHEAD", ahead.to_str().unwrap())).await;
     let (ahead, mut last) = (File::create(ahead).unwrap(), String::new());
-    for second in 1..=SECONDS {
+    // The rounds of a step make each run a little late.
+    for second in (0..SECONDS + SECONDS / 5).step_by(8) {
         ahead.set_len(second).unwrap();
         last = post(&service, "/").await;
     }
     assert!(runs(&last) >= SECONDS, "{last}");
     service.kill_everything();
     let began = Instant::now();
-    service.start().await;
+    service.spawn();
+    let is_ready = async || service.is_ready(0).await.then_some(());
+    within(
+        Duration::from_secs(SECONDS / 4),
+        "it has replayed",
+        is_ready,
+    )
+    .await;
     println!("{} runs, replayed in {:?}", runs(&last), began.elapsed());
     assert!(runs(&post(&service, "/").await) >= runs(&last));
     assert_alike(&service).await;
