@@ -32,6 +32,7 @@ pub(crate) struct Stamp {
     /// Anybody can compute it from the log.
     public_seed: Digest,
     ordinal: u64,
+    is_concurrent: bool,
 }
 
 impl Stamp {
@@ -50,6 +51,7 @@ impl Stamp {
             time: place.time.micros(),
             public_seed: Digest::tagged("byzantine-seed/v1", &[batch.as_bytes(), &index]),
             ordinal,
+            is_concurrent: place.index > 0,
         }
     }
 
@@ -59,6 +61,7 @@ impl Stamp {
             time,
             public_seed,
             ordinal,
+            is_concurrent: false,
         }
     }
 
@@ -69,12 +72,14 @@ impl Stamp {
             time: place.time.micros(),
             public_seed: Digest::tagged("byzantine-read-seed/v1", &[&sequence, id.0.as_bytes()]),
             ordinal: 0,
+            is_concurrent: false,
         }
     }
 
     /// What an unmodified app sees of them.
     pub(crate) fn moment(&self, inputs: &Inputs) -> Moment {
-        inputs.moment(self.time, &self.public_seed)
+        let moment = inputs.moment(self.time, &self.public_seed);
+        moment.concurrent(self.is_concurrent)
     }
 
     /// The request, with framing, `Host` and stamps of our own. `None` when it is no HTTP request,

@@ -13,6 +13,7 @@ use byzantine_harness::outcalls::{self, Payer};
 use byzantine_harness::programs::{byz, repository};
 use byzantine_harness::service::Part;
 use byzantine_harness::{Launch, Service};
+use futures_util::future::join_all;
 use nix::sys::signal::{Signal, kill};
 use tempfile::NamedTempFile;
 use tokio::time::sleep;
@@ -48,6 +49,19 @@ async fn a_scheduled_executor_runs_alike_everywhere() {
     javac.args(["-d", classes]).arg(project().join("App.java"));
     assert!(javac.status().unwrap().success());
     jobs_run_alike(&["java", "-cp", classes, "App"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_timer_is_at_most_20_ms_late_among_concurrent_requests() {
+    let mut service = launch(&NODE, "5").start().await;
+    post(&service, "/sleep/10").await;
+    for _ in 0..5 {
+        for lag in join_all((0..64).map(|_| post(&service, "/lag"))).await {
+            assert!(lag.parse::<u64>().unwrap() <= 5 + 20, "{lag}");
+        }
+    }
+    assert_alike(&service).await;
+    service.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -27,7 +27,7 @@ async function answer([, path, argument]) {
   if (path === "cancel") for (const child of children()) process.kill(Number(child), "SIGKILL");
   if (path === "endless") setTimeout(spin, 10);
   const { count, last } = db.prepare("SELECT count(*) count, line last, max(rowid) FROM runs").get();
-  return `${count} ${last}`;
+  return path === "lag" ? String(Date.now() - last.split(" ").at(-1)) : `${count} ${last}`;
 }
 
 createServer(async (request, response) => response.end(await answer(request.url.split("/")))).listen(
