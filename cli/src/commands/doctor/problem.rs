@@ -93,7 +93,18 @@ impl Problem {
         let ([first, second], advice) = sides(kind, &differs);
         let (place, Differs { ours, theirs, .. }) = (differs.place(), &differs);
         let message = format!("{place} is {ours} {first} and {theirs} {second}");
-        Self::new(kind, exchange, differs, message, advice)
+        let mut problem = Self::new(kind, exchange, differs, message, advice);
+        if kind == Kind::RestartPoint && problem.has_grown() {
+            problem.advice = format!("{EARLY_TIMERS}. Otherwise, {advice}");
+        }
+        problem
+    }
+
+    /// Whether the values are numbers, of which the second is greater.
+    fn has_grown(&self) -> bool {
+        let number = |it: &str| it.trim_matches('`').parse::<f64>().ok();
+        let both = number(&self.differs.ours).zip(number(&self.differs.theirs));
+        both.is_some_and(|(first, second)| first < second)
     }
 
     /// A `place` where the outcalls of two executions differ. The values are omitted, because they
@@ -276,6 +287,9 @@ impl Problem {
 
     /// Attributes the problem to a restart point that followed a login.
     pub(super) fn blame_lost_login(&mut self) {
+        if self.has_grown() {
+            return;
+        }
         self.kind = Kind::RestartPoint;
         LOST_LOGIN.clone_into(&mut self.advice);
         self.remark("the restart point came after a login");
@@ -323,6 +337,9 @@ impl fmt::Display for Problem {
 const AFTER_RESTART: &str = "a restarted replica gets all requests again and must give the same \
     responses: keep all state in memory or under the working directory, which is reset, and keep \
     the process id and the time since start-up out of responses";
+
+const EARLY_TIMERS: &str = "if a timer counts this number, read the clock instead, because a restart \
+    point fires the timers of the next 2 s early";
 
 const LOST_LOGIN: &str = "each restart point would log all clients out, because the app makes a \
     secret as it starts or keeps sessions in memory: make it keep them in a file (look for an \

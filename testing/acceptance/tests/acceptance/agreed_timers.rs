@@ -308,6 +308,23 @@ fn the_doctor_meets_an_hourly_timer_without_waiting() {
     }
 }
 
+#[test]
+fn the_doctor_names_the_extra_runs_of_a_job_at_a_restart_point() {
+    let app = "const fs = require('node:fs'); fs.appendFileSync('runs', ''); \
+        setInterval(() => fs.appendFileSync('runs', '.'), 200); require('node:http').createServer(\
+        (_, it) => it.setHeader('content-type', 'application/json')\
+        .end(JSON.stringify({ runs: fs.statSync('runs').size }))).listen(process.env.PORT, '127.0.0.1')";
+    let project = tempfile::tempdir().unwrap();
+    let place = ["doctor", "--project", project.path().to_str().unwrap()];
+    let options = ["--pause=0s", "--state=directory", "--output=json"];
+    let ran = byz([&place[..], &options, &["--", "node", "-e", app]].concat());
+    assert!(
+        ran.output.contains("if a timer counts this number"),
+        "{ran:#?}"
+    );
+    assert!(!ran.output.contains("after a login"), "{ran:#?}");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_timer_of_go_is_named_as_the_cause() {
     let built = tempfile::tempdir().unwrap();
