@@ -45,28 +45,9 @@ impl Occasion {
 pub(super) struct Moment {
     time: UnixMicros,
     key: Key,
-    /// Whether the request follows another in its batch, so that both were waiting at once.
-    is_concurrent: bool,
 }
 
 impl Moment {
-    const fn new(time: UnixMicros, key: Key) -> Self {
-        Self {
-            time,
-            key,
-            is_concurrent: false,
-        }
-    }
-
-    pub(super) const fn concurrent(mut self, is_concurrent: bool) -> Self {
-        self.is_concurrent = is_concurrent;
-        self
-    }
-
-    pub(super) const fn is_concurrent(&self) -> bool {
-        self.is_concurrent
-    }
-
     pub(super) const fn millis(&self) -> u64 {
         self.time.millis().0
     }
@@ -279,13 +260,13 @@ impl Inputs {
     /// What a request with this time and public seed finds.
     pub(super) fn moment(&self, time: UnixMicros, public: &Digest) -> Moment {
         let key = self.secret.key(public.as_bytes());
-        Moment::new(time, key)
+        Moment { time, key }
     }
 
     /// What the timers find that fire just before `moment`.
     pub(super) fn timers_before(&self, moment: &Moment) -> Moment {
         let (time, key) = (moment.time, self.secret.timer_key(&moment.key));
-        Moment::new(time, key)
+        Moment { time, key }
     }
 
     /// What the app reports of its timers.
@@ -300,13 +281,13 @@ impl Inputs {
     }
 
     /// Tells an unmodified app what the next request finds.
-    pub(super) fn enter(&mut self, Moment { time, key, .. }: &Moment, occasion: Occasion) {
+    pub(super) fn enter(&mut self, Moment { time, key }: &Moment, occasion: Occasion) {
         self.write(|page| page.begin_at(Duration::from_micros(time.0), key));
         self.declare(occasion);
     }
 
     /// Puts a time and randomness into force without a request.
-    pub(super) fn interrupt(&mut self, Moment { time, key, .. }: &Moment) {
+    pub(super) fn interrupt(&mut self, Moment { time, key }: &Moment) {
         self.write(|page| page.interrupt(time.millis().0, key));
     }
 
@@ -335,7 +316,7 @@ impl Inputs {
     pub(super) fn stop_at(&self, point: RestartPoint) -> Moment {
         let key = self.starts().stop_key(point.ordinal);
         let time = UnixMillis(point.time).micros();
-        Moment::new(time, key)
+        Moment { time, key }
     }
 
     /// Sets what the app finds when it starts at a restart point, or at the first base.

@@ -400,7 +400,7 @@ impl Caller {
         occasion: Occasion,
     ) -> Result<(), CallFailure> {
         self.client.note_timers(agenda.is_agreed());
-        if !agenda.is_agreed() {
+        if !agenda.is_agreed() || agenda.stepped() >= moment.millis() {
             return Ok(());
         }
         let step = if self.has_watcher() {
@@ -408,9 +408,6 @@ impl Caller {
         } else {
             Step::Call
         };
-        if !timers::is_due(step, agenda, moment) {
-            return Ok(());
-        }
         let app = (&*self.client, &mut self.inputs);
         Box::pin(timers::fire(
             app,

@@ -32,7 +32,6 @@ pub(crate) struct Stamp {
     /// Anybody can compute it from the log.
     public_seed: Digest,
     ordinal: u64,
-    is_concurrent: bool,
 }
 
 impl Stamp {
@@ -51,7 +50,6 @@ impl Stamp {
             time: place.time.micros(),
             public_seed: Digest::tagged("byzantine-seed/v1", &[batch.as_bytes(), &index]),
             ordinal,
-            is_concurrent: place.index > 0,
         }
     }
 
@@ -61,7 +59,6 @@ impl Stamp {
             time,
             public_seed,
             ordinal,
-            is_concurrent: false,
         }
     }
 
@@ -72,14 +69,12 @@ impl Stamp {
             time: place.time.micros(),
             public_seed: Digest::tagged("byzantine-read-seed/v1", &[&sequence, id.0.as_bytes()]),
             ordinal: 0,
-            is_concurrent: false,
         }
     }
 
     /// What an unmodified app sees of them.
     pub(crate) fn moment(&self, inputs: &Inputs) -> Moment {
-        let moment = inputs.moment(self.time, &self.public_seed);
-        moment.concurrent(self.is_concurrent)
+        inputs.moment(self.time, &self.public_seed)
     }
 
     /// The request, with framing, `Host` and stamps of our own. `None` when it is no HTTP request,

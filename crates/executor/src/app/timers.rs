@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use byzantine_base::runtime::app_timers::Step;
-use byzantine_determinism::timers::Agenda;
 
 use super::client::AppClient;
 use super::failure::CallFailure;
@@ -12,18 +11,6 @@ use crate::determinism::{Inputs, Moment, Occasion};
 /// How much longer than `app.timeout` a step may take. Its watcher keeps to the timeout itself,
 /// unless it is stopped.
 const GRACE: Duration = Duration::from_secs(5);
-
-/// The shortest step between two calls of a batch, in milliseconds. An event loop, too, serves all the
-/// connections that are ready before it looks at its timers. A step for each would cost a quarter of the throughput.
-const SHORTEST_WITHIN_BATCH: u64 = 20;
-
-/// Whether the clock steps before a call. The deadlines have no part in that: those of a runtime's own timers
-/// differ between replicas.
-pub(super) fn is_due(step: Step, agenda: Agenda, moment: &Moment) -> bool {
-    let may_wait = step == Step::Call && moment.is_concurrent();
-    let shortest = if may_wait { SHORTEST_WITHIN_BATCH } else { 1 };
-    moment.millis().saturating_sub(agenda.stepped()) >= shortest
-}
 
 /// Fires the timers that are due at `moment`, with its time and random numbers of their own.
 ///

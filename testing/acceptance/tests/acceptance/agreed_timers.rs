@@ -52,12 +52,12 @@ async fn a_scheduled_executor_runs_alike_everywhere() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_timer_is_at_most_20_ms_late_among_concurrent_requests() {
+async fn no_timer_is_late_among_concurrent_requests() {
     let mut service = launch(&NODE, "5").start().await;
     post(&service, "/sleep/10").await;
     for _ in 0..5 {
         for lag in join_all((0..64).map(|_| post(&service, "/lag"))).await {
-            assert!(lag.parse::<u64>().unwrap() <= 5 + 20, "{lag}");
+            assert!(lag.parse::<u64>().unwrap() <= 5, "{lag}");
         }
     }
     assert_alike(&service).await;
