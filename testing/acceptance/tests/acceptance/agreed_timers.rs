@@ -316,8 +316,9 @@ fn the_doctor_names_the_extra_runs_of_a_job_at_a_restart_point() {
         .end(JSON.stringify({ runs: fs.statSync('runs').size }))).listen(process.env.PORT, '127.0.0.1')";
     let project = tempfile::tempdir().unwrap();
     let place = ["doctor", "--project", project.path().to_str().unwrap()];
-    let options = ["--pause=0s", "--state=directory", "--output=json"];
-    let ran = byz([&place[..], &options, &["--", "node", "-e", app]].concat());
+    let options = ["--pause=200ms", "--state=directory", "--request=POST /"];
+    let rest = ["--request=GET /", "--", "node", "-e", app];
+    let ran = byz([&place[..], &options, &rest].concat());
     assert!(
         ran.output.contains("if a timer counts this number"),
         "{ran:#?}"
