@@ -378,6 +378,12 @@ impl Caller {
         let app = (&*self.client, &mut self.inputs);
         let is_prepared = !is_agreed
             || (timers::fire(app, (&moment, occasion), Step::Stop, self.app.timeout).await).is_ok();
+        if !is_prepared {
+            tracing::warn!(
+                "the app cannot stop in order: {}",
+                CallFailure::WithoutTimers
+            );
+        }
         self.inputs.interrupt(&moment);
         is_prepared
     }

@@ -42,7 +42,7 @@ use super::placement::Placement;
 use super::stops::{Occasion, Stops, Verdict};
 use crate::ExecutorParts;
 use crate::app::command::CommandFiles;
-use crate::app::failure::{CallFailure, ReplayError};
+use crate::app::failure::ReplayError;
 use crate::app::health::Health;
 use crate::app::instance::Instance;
 use crate::app::probe::LONGEST_PAUSE;
@@ -582,7 +582,6 @@ impl Lifecycle {
         directory.stop_readers().await;
         let prepared = self.app.prepare_stop(RestartPoint { ordinal, ..point });
         if !prepared.await {
-            tracing::warn!("restarting the app, because {}", CallFailure::WithoutTimers);
             return Err(StopFailure::Unusable);
         }
         let ended = directory
