@@ -107,7 +107,7 @@ static int is_thread_busy(long directory, const char *name, enum excuse accepted
     long id = take_number(&digits);
     struct known spare, *thread = find(id);
     if (thread) thread->look = looks;
-    if (thread && (thread->role == UNRELATED_THREAD || (thread->role == HELPER_THREAD && skips_helpers))) return 0;
+    if (thread && (thread->role == WATCHER_THREAD || (thread->role == HELPER_THREAD && skips_helpers))) return 0;
     // A read fails if the ID now belongs to another thread.
     if (!thread || read_text(thread->stat, text, sizeof text) <= 0) {
         if (thread) close_files(thread);
@@ -171,24 +171,19 @@ static int may_hold_lock(void) {
     return may_hold;
 }
 
-/// Reads the first or next entries of the directory of a process's threads, which stays open for the first few
-/// processes. Returns their length.
-static long list_threads(int position, int is_first, long *directory, char *entries, size_t size) {
+/// Returns the directory of a process's threads, which stays open for the first few processes.
+static long open_threads(int position) {
     static struct {
         int32_t process;
         long directory;
     } kept[KEPT_DIRECTORIES + 1];
     __auto_type place = &kept[position < KEPT_DIRECTORIES ? position : KEPT_DIRECTORIES];
-    if (place->process == processes[position]) {
-        if (is_first) SYSTEM(lseek, place->directory, 0, SEEK_SET);
-        // This fails if the ID now belongs to another process.
-        long length = SYSTEM(getdents64, *directory = place->directory, entries, size);
-        if (length > 0 || !is_first) return length;
-    }
+    // The check fails if the ID now belongs to another process.
+    if (place->process == processes[position] && !SYSTEM(faccessat, place->directory, ".", X_OK))
+        return SYSTEM(lseek, place->directory, 0, SEEK_SET), place->directory;
     if (place->process) SYSTEM(close, place->directory);
     place->process = processes[position];
-    *directory = place->directory = open_in_proc(place->process, "/task");
-    return SYSTEM(getdents64, *directory, entries, size);
+    return place->directory = open_in_proc(place->process, "/task");
 }
 
 /// Whether the first thread of a process waits for a timer, as an event loop does.
@@ -203,9 +198,9 @@ static int is_process_busy(struct agenda *agenda, int position, enum excuse acce
     static _Alignas(8) char entries[4096];
     // Unless a timer is about to fire, V8's workers matter only while they hold up the event loop.
     skips_helpers = is_granting && is_in_loop(agenda, processes[position]);
-    long directory, length = sizeof entries;
-    for (int is_first = 1; length > (long)sizeof entries - LONGEST_RECORD; is_first = 0) {
-        length = list_threads(position, is_first, &directory, entries, sizeof entries);
+    long directory = open_threads(position), length = sizeof entries;
+    while (length > (long)sizeof entries - LONGEST_RECORD) {
+        length = SYSTEM(getdents64, directory, entries, sizeof entries);
         for (char *at = entries; at < entries + length; at += *(uint16_t *)(at + RECORD_LENGTH))
             if (at[NAME] != '.' && is_thread_busy(directory, at + NAME, accepted, given)) return 1;
     }

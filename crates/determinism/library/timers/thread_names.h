@@ -10,8 +10,7 @@ enum thread_role {
     HELPER_THREAD,
     /// It works beside the app, as a compiler does.
     BACKGROUND_THREAD,
-    /// The app never waits for it.
-    UNRELATED_THREAD,
+    WATCHER_THREAD,
 };
 
 static inline enum thread_role role_of_thread(const char *name) {
@@ -36,9 +35,8 @@ static inline enum thread_role role_of_thread(const char *name) {
         {"VM Periodic", BACKGROUND_THREAD},
         {"Monitor Deflat", BACKGROUND_THREAD},
         {"Service Thread", BACKGROUND_THREAD},
-        {"SignalInspector", UNRELATED_THREAD},
-        {"byz-idle", UNRELATED_THREAD},
-        {TIMER_WATCHER, UNRELATED_THREAD},
+        {"byz-idle", WATCHER_THREAD},
+        {TIMER_WATCHER, WATCHER_THREAD},
     };
     for (size_t i = 0; i < sizeof roles / sizeof *roles; i++)
         if (!strncmp(name, roles[i].start, strlen(roles[i].start))) return roles[i].role;
